@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
@@ -41,7 +42,8 @@ var tableKinds = map[string]string{
 	"keys":   `"label":"returned","columns":[{"name":"order","kind":"key","key":true},` + returnsColumns,
 	"orders": `"label":"item","columns":[{"name":"order","kind":"key","group":true},` + itemColumn,
 	"days":   `"label":"returned","ignore":["order"],"columns":[` + returnsColumns,
-	"events": `"label":"item","baskets":true,"columns":[{"name":"order","kind":"key","session":true},` + itemColumn,
+	"events": `"label":"item","baskets":true,"columns":[{"name":"order","kind":"key","session":true},
+		{"name":"past","kind":"sequence","length":2,"max":99,"of":"item","by":"order"},` + itemColumn,
 }
 
 const (
@@ -220,7 +222,8 @@ func (m *shopModel) export(till int) {
 	file := m.text(lines)
 	m.note("export of till %d from %v, anonymous: %v", till, from, anonymous)
 	done, err := m.named("t").Import(m.t.Context(), strings.NewReader(file),
-		Source{Name: "f.csv", System: fmt.Sprint("till ", till), Exports: ExportsComplete})
+		Source{Name: "f.csv", System: fmt.Sprint("till ", till), Exports: ExportsComplete,
+			CSV: readers.CSV{AsIs: true}}) // serial numbers have no usual size
 	if err != nil {
 		m.t.Fatalf("%s\n%v", strings.Join(m.log, "\n"), err)
 	}
