@@ -194,7 +194,11 @@ func (m *shopModel) change() {
 func (m *shopModel) text(lines []saleLine) string {
 	text := "order,at,customer,item,quantity,serial,returned\n"
 	for _, l := range lines {
-		text += fmt.Sprintf("A%d,%s,%s,%d,%d,%d,%v\n", l.order, l.at.Format(time.RFC3339), l.customer,
+		number := l.order
+		if m.kind == "events" { // a session is one visit, whichever system saw it
+			number = 2*l.order + l.till
+		}
+		text += fmt.Sprintf("A%d,%s,%s,%d,%d,%d,%v\n", number, l.at.Format(time.RFC3339), l.customer,
 			l.item, l.quantity, l.serial, l.returned)
 	}
 	return text

@@ -75,7 +75,7 @@ func (s *Sorter) Add(r Record) error {
 
 func (s *Sorter) sort() {
 	if !s.sorted {
-		slices.SortFunc(s.held, func(a, b Record) int { return compare(&a, &b) })
+		sortRecords(s.held)
 	}
 	s.sorted = true
 }
