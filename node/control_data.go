@@ -407,6 +407,5 @@ func (d *dataRoutes) handleRestore(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	imports, err := b.Restore(r.Context(), tableOf(r), file, o.Unlock)
-	return imports, err
+	return b.Restore(r.Context(), tableOf(r), file, o.Unlock)
 }

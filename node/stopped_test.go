@@ -71,7 +71,8 @@ func TestRunningAndStoppedNodesReturnAllKindsOfAnError(t *testing.T) {
 	cfg, deps := stoppedNode(t)
 	n, running := heldNode(t)
 	fedtest.Must(n.Tables().SetSchema("", nodetest.Schema(t)))
-	for name, c := range map[string]*Controller{"stopped": openData(t, cfg, deps), "running": running} {
+	stopped := openData(t, cfg, deps)
+	for name, c := range map[string]*Controller{"stopped": stopped, "running": running} {
 		file := "unknown," + nodetest.CSV(0)
 		_, err := c.Import(t.Context(), strings.NewReader(file), Source{Name: "a.csv"})
 		if !errors.Is(err, validate.ErrUnknownColumn) || !errors.Is(err, ErrNotImported) {
@@ -151,7 +152,8 @@ func TestAnImportWhoseNodeDiesSaysWhatToDo(t *testing.T) {
 	}))
 	_, err := c.Import(t.Context(), endlessRows(func() {}), Source{Name: "a.csv"})
 	nodetest.WantError(t, err, "the node stopped before it replied")
-	if hinted, ok := errors.AsType[*usererr.Hinted](err); !ok || !strings.Contains(hinted.Hint, "again") {
+	hinted, ok := errors.AsType[*usererr.Hinted](err)
+	if !ok || !strings.Contains(hinted.Hint, "again") {
 		t.Errorf("no hint to repeat the import: %v", err)
 	}
 }

@@ -23,7 +23,9 @@ type token string
 func (s *Server) AcceptToken(second string) { s.secondToken.Store(new(token(second))) }
 
 // authorizes reports whether a request's Authorization header contains a valid token.
-func (s *Server) authorizes(r *http.Request) bool { return s.accepts(r.Header.Get("Authorization")) }
+func (s *Server) authorizes(r *http.Request) bool {
+	return s.accepts(r.Header.Get("Authorization"))
+}
 
 // accepts reports whether the value of an Authorization header contains a valid token.
 func (s *Server) accepts(credentials string) bool {

@@ -100,8 +100,8 @@ func (r *Report) Lines() []string {
 		lines = append(lines, "http.token is now the backup's token, so the old node's clients keep "+
 			"working; if others may have the old machine, delete the file and restart the node")
 	case tokenKept:
-		lines = append(lines, "this node keeps its own http.token; clients that use the backup's token "+
-			"need the new one")
+		lines = append(lines, "this node keeps its own http.token; clients that use the backup's "+
+			"token need the new one")
 	}
 	if r.OtherNode {
 		lines = append(lines, "if this node replaces a lost one, the operator runs choir cluster revoke "+

@@ -72,7 +72,7 @@ type opener func(context.Context, *cli.Terminal) (*node.Controller, error)
 func (f File) control(
 	ctx context.Context, t *cli.Terminal, open opener,
 ) (h *node.Controller, done func() error, err error) {
-	waiting := func() { fmt.Fprintf(t.Err, "choir: waiting for another process that uses %s\n", f.Dir) }
+	waiting := func() { fmt.Fprintln(t.Err, "choir: waiting for another process that uses", f.Dir) }
 	undo := func() {}
 	h, err = connect(ctx, f.Dir, waiting, func() (*node.Controller, error) {
 		undo()
@@ -134,8 +134,8 @@ func notEnrolledError(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
 	probeErr := daemon.AliveFlag{}.Probe(ctx, silent, "node "+file.Name, file.Health)
 	if errors.Is(probeErr, reasons.AwaitsEnrolment) {
-		return usererr.WithHint(probeErr, "start the coordinators, or check the addresses and the proxy; the "+
-			"node waits until its token expires")
+		return usererr.WithHint(probeErr, "start the coordinators, or check the addresses and the "+
+			"proxy; the node waits until its token expires")
 	}
 	return usererr.WithHint(err, "if the node was started with a token, it is still waiting for a "+
 		"coordinator; see the node's log for the reason. Otherwise, "+wrongNodeHint)

@@ -45,7 +45,8 @@ func SchemaChanges(
 func (n Flag) ReviewRestore(
 	ctx context.Context, t *cli.Terminal, confirm bool,
 ) (r *node.RestoreReport, err error) {
-	_, err = n.WithNode(ctx, t, "checking what the backup lacks", func(h *node.Controller) (err error) {
+	const activity = "checking what the backup lacks"
+	_, err = n.WithNode(ctx, t, activity, func(h *node.Controller) (err error) {
 		r, err = h.ReviewRestore(ctx, confirm)
 		return err
 	})

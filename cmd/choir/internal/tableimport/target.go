@@ -13,8 +13,8 @@ import (
 	"choir.example/node"
 )
 
-// target is the node's data that an import goes to. In a dry run, SetSchema only records the schema,
-// and the import methods ask the node what an import with that schema would do.
+// target is the node's data that an import goes to. In a dry run, SetSchema only records the
+// schema, and the import methods ask the node what an import with that schema would do.
 type target struct {
 	*node.Controller
 	table   string

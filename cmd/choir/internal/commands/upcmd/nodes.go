@@ -127,7 +127,7 @@ func (d *deployment) openShop(ctx context.Context, s *shop) (n *node.Node) {
 	return n
 }
 
-// runNode runs a shop's node, and records its failure. It closes the node as soon as the node stops,
+// runNode runs a shop's node, and records its failure. It closes the node as soon as it stops,
 // because `choir node leave` waits for the node's directory to be unlocked.
 func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 	s.setNode(n)
@@ -168,7 +168,8 @@ func (d *deployment) warnAboutUnlistedNodes() {
 func (d *deployment) enrolNodes(ctx context.Context) error {
 	d.warnAboutUnlistedNodes()
 	for _, s := range d.shops {
-		if s.failure = d.prepareNode(ctx, s); ctx.Err() != nil {
+		s.failure = d.prepareNode(ctx, s)
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
