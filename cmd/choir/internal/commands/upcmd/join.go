@@ -171,7 +171,7 @@ func (m *member) start(ctx context.Context, deps node.Deps) error {
 	started := make(chan struct{})
 	deps.Observe = m.observer(started, deps.Now)
 	var n *node.Node
-	err := awaitNode(ctx, m.config, m.t.Err, func() (err error) {
+	err := awaitNode(ctx, m.config, m.progress.w, func() (err error) {
 		n, err = openNode(m.configPath(), &m.config, deps, m.t.Err)
 		return err
 	})
@@ -219,7 +219,7 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 		return usererr.WithHint(fmt.Errorf("%s belongs to node %s, but the invitation is for %s", m.dir,
 			m.config.Name, m.Name), "choose another directory with --dir")
 	}
-	if err := awaitNode(ctx, m.config, m.t.Err, func() error { return nil }); err != nil {
+	if err := awaitNode(ctx, m.config, m.progress.w, func() error { return nil }); err != nil {
 		return fmt.Errorf("node %s: %w", m.Name, err)
 	}
 	return nil
