@@ -36,7 +36,8 @@ func TestDailyExports(t *testing.T) {
 		writeText(t, file, lines[0]+strings.Join(lines[1+day*daily:][:7*daily], ""))
 		for i, site := range []*site{old, s} {
 			start, used := time.Now(), processorTime(t, site.procs["n1"])
-			site.choir("data", "import", "--config", "n1.yaml", "--schema", []string{plain, keyed}[i], file)
+			flags := [][]string{{"--schema", plain}, {"--schema", keyed, "--exports", "rows"}}[i]
+			site.choir(append([]string{"data", "import", "--config", "n1.yaml", file}, flags...)...)
 			wall[i] += time.Since(start)
 			cpu[i] += processorTime(t, site.procs["n1"]) - used
 		}

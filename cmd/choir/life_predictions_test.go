@@ -99,9 +99,7 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.expect(l.choir("data import --config ./n1.yaml --table late ./late.csv"),
-			"1 matched to stored rows without a customer, group or entity, "+
-				"1 row of erased customers blocked, "+
-				"1 stored row of these customers erased")
+			"1 row of erased customers blocked, 1 stored row of these customers erased")
 		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)
 		l.switchOn(late)
 		l.switchOn(trainer)

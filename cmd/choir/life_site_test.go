@@ -383,13 +383,14 @@ func (l *life) importExport(s *lifeShop, part store.Part, rows []*rawRow) store.
 
 func (l *life) importFile(s *lifeShop, name string, part store.Part, text string) (done store.Imported) {
 	if s.node == nil {
-		l.must(json.Unmarshal([]byte(l.choir("data import --config ./%s.yaml --table %s --part %s -o json %s",
-			s.name, name, part, l.write("rows.csv", "%s", text))), &done))
+		l.must(json.Unmarshal([]byte(l.choir("data import --config ./%s.yaml --table %s --part %s "+
+			"--exports rows -o json %s", s.name, name, part, l.write("rows.csv", "%s", text))), &done))
 		return done
 	}
 	table, err := s.node.Tables().Find(name)
 	l.must(err)
-	done, err = table.Import(l.t.Context(), strings.NewReader(text), store.Source{Name: "rows.csv", Part: part})
+	done, err = table.Import(l.t.Context(), strings.NewReader(text),
+		store.Source{Name: "rows.csv", Part: part, Exports: store.ExportsRows})
 	l.must(err)
 	return done
 }
