@@ -75,8 +75,9 @@ columns:
 `)
 		n.wantLoaded("image;back\na.png;gut\na.png;mies\n", "--schema ./photos.yaml --positive gut",
 			"saved for later imports: --positive gut")
-		n.wantLoaded("image;back\na.png;mies\n", "--missing offen --dry-run", "1 row added")
-		n.wantLoaded("image;back\na.png;mies\na.png;gut\na.png;gut\n", "", "3 rows added")
+		n.wantLoaded("image;back\na.png;mies\n", "--missing offen --dry-run", "1 unchanged")
+		n.wantLoaded("image;back\na.png;mies\na.png;gut\na.png;gut\n", "",
+			"1 row added, 0 replaced, 2 unchanged")
 		n.wantListed("photos", `format options of table photos: --separator=";" --positive gut`)
 	})
 }

@@ -229,7 +229,7 @@ func (f *Federation) importRows(s *node.Store, parts datasets.Parts, name string
 			return fmt.Errorf("%s: %w", label, err)
 		}
 		// The splits are disjoint, even where their rows are equal or have the same days.
-		src := node.Source{Name: label, Part: p.part, System: string(p.part), Exports: records.Rows}
+		src := node.Source{Name: label, Part: p.part, Exports: records.Rows}
 		if _, err := s.Import(f.ctx, file, src); err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -91,7 +92,7 @@ func purchasesShare(s *shops, name string, changed bool) (share float64) {
 func (c changingJob) feed(s *shops, changed bool, nodes ...string) {
 	for _, name := range nodes {
 		_, err := s.Node(name).Store().Import(s.t.Context(), c.file(s, changed),
-			node.Source{Name: fmt.Sprint(s.rng.Uint64())})
+			node.Source{Name: fmt.Sprint(s.rng.Uint64()), Exports: store.ExportsRows})
 		s.must(err)
 	}
 }
