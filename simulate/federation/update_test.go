@@ -372,10 +372,9 @@ func TestUpdateCarriesARecommenderOver(t *testing.T) {
 				first := s.rests()
 				unknown := s.countRows(func(row schemas.Row) bool { return row[1] > 20 })
 				r := review.Of(first.Review)
-				if len(r.Columns) != 2 || r.Columns[1].LeftOutValues == 0 ||
+				if len(r.Columns) != 1 ||
 					r.Columns[0] != (review.Column{Name: "item", LeftOutRows: unknown}) {
-					t.Errorf("left out: %+v, want %d rows for their item, and parts of histories", r.Columns,
-						unknown)
+					t.Errorf("left out: %+v, want %d rows for their item", r.Columns, unknown)
 				}
 				u := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(catalogue(30), c.changes...)})
 				after := s.rests()
