@@ -64,8 +64,9 @@ func TestExportsAreAskedOnlyWhereTheyMatter(t *testing.T) {
 		"events":       {columntable.Table{Columns: dated, Events: true}, "c\n", "choir"},
 		"unidentified": {columntable.Table{}, "c\n", "choir"},
 	} {
-		v := &interview{Config: Config{Out: io.Discard, AskExports: true}, current: Draft{Table: &c.table},
-			prompt: prompt{in: bufio.NewReader(strings.NewReader(c.answer)), out: io.Discard}}
+		v := &interview{Config: Config{Out: io.Discard, AskExports: true},
+			current: Draft{Table: &c.table},
+			prompt:  prompt{in: bufio.NewReader(strings.NewReader(c.answer)), out: io.Discard}}
 		flags, err := v.askExports()
 		if got := Command(nil, flags); err != nil || got != c.want {
 			t.Errorf("%s: %s, %v", name, got, err)

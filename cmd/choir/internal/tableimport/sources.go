@@ -53,7 +53,7 @@ func conflictHint(err error, schema *schemas.Schema) string {
 	case records.Day:
 		partial = "if it holds only rows that no earlier export had, --exports rows"
 	}
-	return "if each export holds everything in its period, so that missing rows were cancelled, pass " +
-		"--exports complete (private jobs then refuse the table); " + partial +
+	return "if each export holds everything in its period, so that missing rows were cancelled, " +
+		"pass --exports complete (private jobs then refuse the table); " + partial +
 		"; if the file is from another till or system, --source NAME"
 }

@@ -25,7 +25,7 @@ type deleteCommand struct {
 
 // Help returns the detailed text for --help.
 func (deleteCommand) Help() string {
-	return `Destroys the rows that no other import contained, together with their encryption key, so that any
+	return `Destroys the rows that no other import contained, and their encryption key, so that any
 remnants on the disk, or in a copy of the disk, are unreadable. Earlier backups still contain the
 rows. Rows that the import changed or removed are not restored.
 

@@ -19,8 +19,8 @@ func (had importState) newExports(s *shop) records.Exports {
 	return s.Exports
 }
 
-// checkExports returns an error if importing the shops' files would make their tables unusable for a
-// private job. Only deleting the imports could undo that.
+// checkExports returns an error if importing the shops' files would make their tables unusable for
+// a private job. Only deleting the imports could undo that.
 func (j *folderJob) checkExports() error {
 	for _, s := range j.shopsFile.Shops {
 		if s.Exports == records.Complete && j.privacy.Protects() {
@@ -32,8 +32,8 @@ func (j *folderJob) checkExports() error {
 	return nil
 }
 
-var errCompleteExports = errors.New("whether a complete export removes a row depends on its other " +
-	"rows, which differential privacy does not allow")
+var errCompleteExports = errors.New("whether a complete export removes a row depends on its " +
+	"other rows, which differential privacy does not allow")
 
 // conflictHint replaces the hint of choir data import, whose flags choir up does not have.
 func (j *folderJob) conflictHint(s *shop, err error) error {

@@ -258,8 +258,8 @@ func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) er
 }
 
 // importAdded imports the rows of the values that were added to a shop's filter. now.Imported lists
-// them together with the earlier values. On their own, these rows may look like an export that lacks
-// all others. The rows of all values are then imported, unless that could undo a later import.
+// them together with the earlier values. On their own, these rows may look like an export that
+// lacks all others. The rows of all values are then imported, unless that could undo a later import.
 func (j *folderJob) importAdded(
 	ctx context.Context, s *shop, now *importState, added *readers.Filter,
 ) error {
@@ -325,8 +325,8 @@ func (j *folderJob) importCommand(
 	return c
 }
 
-// importFile imports the rows of a shop's file that match a filter. It notes in `had` that the table
-// has received the shop's `exports` setting.
+// importFile imports the rows of a shop's file that match a filter. It notes in `had` that the
+// table has received the shop's `exports` setting.
 func (j *folderJob) importFile(
 	ctx context.Context, s *shop, had *importState, read dialects.Options, rows *readers.Filter,
 ) error {
