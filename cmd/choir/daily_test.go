@@ -338,7 +338,7 @@ func (d *daily) export(shop, day int) {
 		}
 	}
 	_, err := table.Import(d.t.Context(), strings.NewReader(file.String()),
-		store.Source{Name: fmt.Sprint(day, ".csv")})
+		store.Source{Name: fmt.Sprint(day, ".csv"), Exports: store.ExportsRows})
 	d.must(err)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
@@ -27,8 +28,8 @@ type ErrorReply struct {
 	Strict bool `json:"strict,omitempty"`
 
 	// The remaining fields are set only by NewCommandErrorReply.
-	Reasons []string `json:"reasons,omitempty"` // all codes that apply, including Reason
-	Hint    string   `json:"hint,omitempty"`    // advice for the node owner
+	Reasons string `json:"reasons,omitempty"` // all codes that apply, separated by spaces
+	Hint    string `json:"hint,omitempty"`    // advice for the node owner
 }
 
 // namedErrors lists the values of ErrorReply.Reason, each with the sentinel error that it
@@ -95,7 +96,7 @@ func NewCommandErrorReply(err error) ErrorReply {
 	e.BadRow = errors.As(err, new(*validate.BadRow))
 	for _, r := range namedErrors {
 		if errors.Is(err, r.err) {
-			e.Reasons = append(e.Reasons, r.name)
+			e.Reasons = strings.TrimSpace(e.Reasons + " " + r.name)
 		}
 	}
 	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
@@ -109,7 +110,7 @@ func NewCommandErrorReply(err error) ErrorReply {
 func (e ErrorReply) Err() error {
 	err, name := errors.New(e.Error), cmp.Or(e.Reason, string(reasons.DecodeReply(e.Error)))
 	for _, r := range namedErrors {
-		if r.name == name || slices.Contains(e.Reasons, r.name) {
+		if r.name == name || slices.Contains(strings.Fields(e.Reasons), r.name) {
 			err = usererr.WithKind(err, r.err)
 		}
 	}
