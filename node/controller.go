@@ -140,8 +140,8 @@ func (c *Controller) send(
 		return nil, err
 	}
 	if body != nil && req.GetBody == nil {
-		// Send a file only once a handler reads it. A node that lacks the route would otherwise close
-		// the connection during the upload, and its reply could be lost.
+		// Send a file only once a handler reads it. A node that lacks the route would otherwise
+		// close the connection during the upload, and its reply could be lost.
 		req.Header.Set("Expect", "100-continue")
 		req.Body = io.NopCloser(fileReader{body})
 	}

@@ -115,7 +115,8 @@ func (l *lineTable) refused(rows string, want error, text ...string) {
 	nodetest.WantError(l.t, err, text...)
 }
 
-// In each case, the second file is refused if `asked` is set, and then imported with that declaration.
+// In each case, the second file is refused if `asked` is set, and then imported with that
+// declaration.
 func TestAFileUpdatesTheRecordsThatItRepeats(t *testing.T) {
 	dayLog := slices.Concat(noGroup, purchaseLog)
 	for name, c := range map[string]struct {

@@ -18,8 +18,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// The model knows what a table cannot: which line is which. Each line has a serial number, which the
-// table sees only as one of its inputs.
+// The model knows what a table cannot: which line is which. Each line has a serial number, which
+// the table sees only as one of its inputs.
 
 // saleLine is one version of a line.
 type saleLine struct {
@@ -168,7 +168,8 @@ func (m *shopModel) post(line saleLine) {
 	m.rows[line.serial] = &modelRow{line, []string{id}, true}
 }
 
-// change cancels an order, or edits a line. Only a file can say that, so posted lines stay as they are.
+// change cancels an order, or edits a line. Only a file can say that, so posted lines stay as they
+// are.
 func (m *shopModel) change() {
 	i := m.chance.IntN(len(m.sales))
 	line := m.sales[i]
@@ -300,8 +301,8 @@ func (m *shopModel) repeatFile(till int) {
 	}
 }
 
-// forgetSource imports the second till's export as the first till's, which must be refused if it meets
-// stored rows.
+// forgetSource imports the second till's export as the first till's, which must be refused if it
+// meets stored rows.
 func (m *shopModel) forgetSource() {
 	lines, from := m.window(1)
 	met := 0

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// recordsMark precedes the names of Header.Identity in a chunk whose entries have records. No column
-// has this name.
+// recordsMark precedes the names of Header.Identity in a chunk whose entries have records. No
+// column has this name.
 const recordsMark = ""
 
 // Encode returns a chunk without entries.

@@ -9,8 +9,8 @@ import (
 )
 
 // comparison is the schema in which one release's requests are compared with stored lines. It has
-// the table's owners and time, but the release's inputs, so that a value which the release clamped or
-// did not know is no difference. It has no label, so pairs never depend on the outcome.
+// the table's owners and time, but the release's inputs, so that a value which the release clamped
+// or did not know is no difference. It has no label, so pairs never depend on the outcome.
 type comparison struct {
 	*records.Layout
 	schema                 *schemas.Schema

@@ -10,8 +10,8 @@ import (
 )
 
 // Key identifies a prediction or a record by 64 uniformly distributed bits. A full log keeps the
-// smallest keys. The lines of one order, and equal lines of one day, share their upper half, so they
-// are sampled together.
+// smallest keys. The lines of one order, and equal lines of one day, share their upper half, so
+// they are sampled together.
 type Key uint64
 
 const lowerHalf = 1<<32 - 1
@@ -97,12 +97,12 @@ func (f *Filing) LineKey(record Key, row schemas.Row, n int) Key {
 
 func (k Key) plus(n int) Key { return k&^lowerHalf | (k+Key(n))&lowerHalf }
 
-// EqualLines counts the equal lines of one request or file, by the key of the first. Each of them is
-// a sale of its own, whereas an equal line of a later request is a repeat.
+// EqualLines counts the equal lines of one request or file, by the key of the first. Each of them
+// is a sale of its own, whereas an equal line of a later request is a repeat.
 type EqualLines map[Key]int
 
-// SetKeys sets the keys and records of a batch's entries, and removes those beyond `bound` unless it
-// is 0. An entry without a record keeps the key 0.
+// SetKeys sets the keys and records of a batch's entries, and removes those beyond `bound` unless
+// it is 0. An entry without a record keeps the key 0.
 func (b *Batch) SetKeys(seen EqualLines, bound Key) {
 	filing := NewFiling(b.Table)
 	totals := schemas.HasTotals(b.Schema)

@@ -11,17 +11,17 @@ import (
 // maxCandidates bounds the stored lines with which a changed line is compared.
 const maxCandidates = 1024
 
-// Matcher pairs the predictions of a record with its stored lines. It starts as an import would, with
-// records.Layout.Pair. It then also pairs the lines whose inputs have changed since the prediction,
-// because leaving those out would hide an input that follows the outcome. It is not safe for
-// concurrent use.
+// Matcher pairs the predictions of a record with its stored lines. It starts as an import would,
+// with records.Layout.Pair. It then also pairs the lines whose inputs have changed since the
+// prediction, because leaving those out would hide an input that follows the outcome. It is not
+// safe for concurrent use.
 type Matcher struct {
 	*Filing
 	// Sources is true if the table has several sources. A request names none, and a number may then
 	// occur in each, so the time, the customer and most inputs must agree too.
 	Sources bool
-	// Partial is true if the predictions may be few of their day's. A similar line is then likely to
-	// be another sale.
+	// Partial is true if the predictions may be few of their day's. A similar line is then likely
+	// to be another sale.
 	Partial bool
 
 	releases    map[string]*schemas.Schema // by SchemaID
@@ -73,8 +73,9 @@ type Partner struct {
 	Line int
 }
 
-// Match returns a Partner for each of one model's requests that are filed under one record. `stored`
-// holds the table's lines with that record, in any source. At most one request is the First of a line.
+// Match returns a Partner for each of one model's requests that are filed under one record.
+// `stored` holds the table's lines with that record, in any source. At most one request is the
+// First of a line.
 func (m *Matcher) Match(requests []Request, stored []records.Line) []Partner {
 	partners := make([]Partner, len(requests))
 	asked := make([]int, len(requests))
@@ -165,8 +166,8 @@ func (p *pairing) pairLines(slack bool) {
 	}
 }
 
-// alignTimes fills p.byTime. It gives a request the record's time if the request has none, or if the
-// exports give only its date.
+// alignTimes fills p.byTime. It gives a request the record's time if the request has none, or if
+// the exports give only its date.
 func (p *pairing) alignTimes() {
 	p.byTime = map[float64][]int{}
 	byDate := map[int64]int{} // any line that has only a date

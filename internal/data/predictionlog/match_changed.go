@@ -30,9 +30,9 @@ func (p *pairing) mayBe(n, i int) bool {
 	return !signs.Several()
 }
 
-// candidates returns the stored lines that a request may stand for although inputs differ: those with
-// its number. Without ids, its time of day takes that place, if only one line has it or the customer
-// is known too.
+// candidates returns the stored lines that a request may stand for although inputs differ: those
+// with its number. Without ids, its time of day takes that place, if only one line has it or the
+// customer is known too.
 func (p *pairing) candidates(n int) []int {
 	if p.Kind.HasID() {
 		return p.lines
@@ -47,8 +47,8 @@ func (p *pairing) candidates(n int) []int {
 	return nil
 }
 
-// nearest returns the wanted line that has the most inputs in common with a request. Of equal lines,
-// it prefers one that a later request holds.
+// nearest returns the wanted line that has the most inputs in common with a request. Of equal
+// lines, it prefers one that a later request holds.
 func (p *pairing) nearest(n int, lines []int, wanted func(i int) bool) (best int, found bool) {
 	r := &p.requests[n]
 	maxScore := -1
@@ -83,8 +83,9 @@ func (p *pairing) pairChanged() {
 	}
 }
 
-// pairByElimination pairs the remaining lines of each time that has as many requests as stored lines.
-// They are then the same sales, however many inputs have changed, unless they have none in common.
+// pairByElimination pairs the remaining lines of each time that has as many requests as stored
+// lines. They are then the same sales, however many inputs have changed, unless they have none in
+// common.
 func (p *pairing) pairByElimination() {
 	asked := map[float64][]int{}
 	for _, n := range p.asked {

@@ -146,7 +146,8 @@ func TestFilteredLineWithoutQuantityCoversNoDay(t *testing.T) {
 }
 
 func TestEmailAddressWithCapitalsHasAnAlias(t *testing.T) {
-	// A history makes the reader deliver the rows after the whole file, in the order of their times.
+	// A history makes the reader deliver the rows after the whole file, in the order of their
+	// times.
 	withHistory := shopSales()
 	withHistory.Columns = append(withHistory.Columns, schemas.Column{Name: "earlier",
 		Kind: schemas.Sequence, Of: "order", By: "customer", Length: 2, Max: 1000})

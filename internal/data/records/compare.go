@@ -10,8 +10,8 @@ import (
 type Line struct {
 	Row     schemas.Row
 	Aliases Aliases
-	// Posted is true if the row came from a request and no file has repeated it. Its time may then be
-	// off by Slack.
+	// Posted is true if the row came from a request and no file has repeated it. Its time may then
+	// be off by Slack.
 	Posted bool
 }
 
@@ -42,7 +42,8 @@ func (l *Layout) SameSale(a, b *Line) bool {
 	return !l.otherCustomer(a, b)
 }
 
-// sameVisitor reports whether two events have the same session or, if one has none, the same customer.
+// sameVisitor reports whether two events have the same session or, if one has none, the same
+// customer.
 func (l *Layout) sameVisitor(a, b *Line) bool {
 	if l.sessionAt >= 0 && a.Row[l.sessionAt] == b.Row[l.sessionAt] {
 		return true
@@ -174,9 +175,9 @@ func (l *Layout) Complete(incoming *Line, stored Line) {
 // lists grow, or when the schema gains a column that the row lacks.
 func (l *Layout) SaleHash(row schemas.Row) uint64 { return l.SaleHashes(row)[0] }
 
-// SaleHashes returns SaleHash, and then hashes that know the time only to within Slack: for the row's
-// own interval, the one before and the one after. The second hash of a posted row is therefore among
-// the last three of its export.
+// SaleHashes returns SaleHash, and then hashes that know the time only to within Slack: for the
+// row's own interval, the one before and the one after. The second hash of a posted row is
+// therefore among the last three of its export.
 func (l *Layout) SaleHashes(row schemas.Row) [4]uint64 {
 	var sum uint64 // of the columns, whose order must not matter
 	for i := range l.columns {

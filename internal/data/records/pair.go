@@ -44,8 +44,8 @@ type pairing struct {
 	left             int    // number of pairs that are still possible
 }
 
-// pairSales pairs the lines that describe the same sale. Lines that agree in more go first, so that a
-// guest's line, or one with an empty cell, does not take the place of another.
+// pairSales pairs the lines that describe the same sale. Lines that agree in more go first, so that
+// a guest's line, or one with an empty cell, does not take the place of another.
 func (p *pairing) pairSales() {
 	items := p.columnsOf(item)
 	inputs := p.columnsOf(input)
@@ -122,7 +122,8 @@ func (p *pairing) pairEqual(by []*column, wantStored, wantIncoming func(*Line) b
 		slices.SortStableFunc(group,
 			func(a, b int) int { return cmp.Compare(timeOf(&p.stored[a]), timeOf(&p.stored[b])) })
 	}
-	// In order of time, each line takes the earliest candidate, which leaves the most for the others.
+	// In order of time, each line takes the earliest candidate, which leaves the most for the
+	// others.
 	var waiting []int
 	for n := range p.incoming {
 		if p.partners[n] == Unpaired && wantIncoming(&p.incoming[n]) {

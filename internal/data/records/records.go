@@ -1,9 +1,9 @@
 // Package records defines what makes two rows the same, for every kind of table. Imports, erasure
 // and the prediction log all use it, so they agree on which stored row an incoming row stands for.
 //
-// A record is one source's rows with the same key. Without a key, it is the rows with the same order
-// number, day and sign of the quantity. Without an order number, it is the rows of one day. The
-// rows of a record are its lines.
+// A record is one source's rows with the same key. Without a key, it is the rows with the same
+// order number, day and sign of the quantity. Without an order number, it is the rows of one day.
+// The rows of a record are its lines.
 //
 //	l := records.NewLayout(schema)
 //	if a, b := l.Of(stored), l.Of(incoming); a == b {
@@ -43,7 +43,8 @@ func (k Kind) HasID() bool { return k >= Order }
 // version of choir, because tombstones and the prediction log store it.
 type Record struct {
 	Kind Kind
-	// High and Low are 96 uniformly distributed bits. For Key, they are the start of schemas.Keys.Of.
+	// High and Low are 96 uniformly distributed bits. For Key, they are the start of
+	// schemas.Keys.Of.
 	High uint64
 	Low  uint32
 }
@@ -164,7 +165,8 @@ func (l *Layout) Of(row schemas.Row) Record {
 	return l.OnDay(row, day)
 }
 
-// OnDay returns the record that a row without a key would have on the given day, which may be NoDay.
+// OnDay returns the record that a row without a key would have on the given day, which may be
+// NoDay.
 func (l *Layout) OnDay(row schemas.Row, day int64) Record {
 	if l.orders != nil {
 		if number, ok := l.orders.Of(row); ok {

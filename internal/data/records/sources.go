@@ -14,8 +14,8 @@ import (
 type Source uint32
 
 const (
-	// Loose is the source of a row that meets every source. Such a row was posted, or was stored by a
-	// version of choir without sources, and no file has repeated it since.
+	// Loose is the source of a row that meets every source. Such a row was posted, or was stored by
+	// a version of choir without sources, and no file has repeated it since.
 	Loose Source = iota
 	// DefaultSource is the source of files that name none.
 	DefaultSource

@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/data/series"
 )
 
-// Slack is how far the time of a posted row may be from the time in an export, in seconds. The shop's
-// server or the node may have read its own clock.
+// Slack is how far the time of a posted row may be from the time in an export, in seconds. The
+// shop's server or the node may have read its own clock.
 const Slack = 10 * 60
 
 // NoDay is the day of a row without a time.

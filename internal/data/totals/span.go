@@ -9,8 +9,8 @@ import (
 // Span is a run of days that a file covers.
 type Span struct {
 	First, Last int // counted from 1970
-	// Closings holds the minute of the last line on each of the days up to Last, or noLine. It shows
-	// whether the export has its whole last day. Spans of older imports have none.
+	// Closings holds the minute of the last line on each of the days up to Last, or noLine. It
+	// shows whether the export has its whole last day. Spans of older imports have none.
 	Closings []int
 }
 

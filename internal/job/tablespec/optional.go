@@ -10,8 +10,8 @@ import (
 // without them. A label's Pending is not among them: without it, open rows would count as false.
 type Optional struct {
 	LogPredictions bool `json:"log_predictions,omitempty"`
-	// LogRecords stands for LogPredictions in a table without a key. Version 6 would add that key to
-	// the schema and then reject it.
+	// LogRecords stands for LogPredictions in a table without a key. Version 6 would add that key
+	// to the schema and then reject it.
 	LogRecords    bool     `json:"log_records,omitempty"`
 	ReplaceGroups bool     `json:"replace_groups,omitempty"`
 	NoneOf        []string `json:"none_of,omitempty"`

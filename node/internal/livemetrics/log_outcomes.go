@@ -47,7 +47,8 @@ type joinedLog struct {
 	labelAt          int
 }
 
-// blockArrivals caches the latest result of lastChange in each block. Older blocks have no outcomes.
+// blockArrivals caches the latest result of lastChange in each block. Older blocks have no
+// outcomes.
 type blockArrivals struct {
 	from   *store.Snapshot // closed; versions are valid until it reports an error
 	latest map[store.BlockVersion]int64

@@ -80,12 +80,12 @@ type Config struct {
 	// Zoneless, if not nil, points to a flag that the parser sets before it delivers each row. The
 	// flag is true if the time zone of that row's time is not known for certain.
 	Zoneless *bool `json:"-"`
-	// Aliases, if not nil, is set before each row is delivered. It holds the hash of the row's customer
-	// in lower case if that is an e-mail address with capitals, and is empty otherwise.
+	// Aliases, if not nil, is set before each row is delivered. It holds the hash of the row's
+	// customer in lower case if that is an e-mail address with capitals, and is empty otherwise.
 	Aliases *records.Aliases `json:"-"`
-	// Omitted, if not nil, receives the rows of the file that are not delivered. The row is valid only
-	// during the call. Its categories are numbered as in Growth at that moment. It is a pointer so
-	// that programs can compare options with ==.
+	// Omitted, if not nil, receives the rows of the file that are not delivered. The row is valid
+	// only during the call. Its categories are numbered as in Growth at that moment. It is a
+	// pointer so that programs can compare options with ==.
 	Omitted *func(row schemas.Row, why Omission) error `json:"-"`
 	// Place is an optional output that is set if the input is a directory of Parquet files. Lines
 	// are numbered consecutively across those files. The parser stores in *Place a function that

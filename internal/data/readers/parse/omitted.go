@@ -10,16 +10,18 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Omission says why a row of a file is not delivered. An import must not take such a row for absent.
+// Omission says why a row of a file is not delivered. An import must not take such a row for
+// absent.
 type Omission uint8
 
 // The reasons for which Config.Omitted receives a row.
 const (
-	// OmittedOpen is a valid row that lacks its outcome or a required customer. It has all its values.
+	// OmittedOpen is a valid row that lacks its outcome or a required customer. It has all its
+	// values.
 	OmittedOpen Omission = iota
 	// OmittedBad is a bad row that was skipped, or a line whose group lacks its first line. It has
-	// only its key, group and time, as far as they can be read. All other values are missing. Rows of
-	// totals, repeated headers and rows without any value are not reported.
+	// only its key, group and time, as far as they can be read. All other values are missing. Rows
+	// of totals, repeated headers and rows without any value are not reported.
 	OmittedBad
 	// OmittedFiltered is a row that Config.Filter does not select. It has only its time, and is
 	// reported only if that can be read. A line of a schema with totals must also have its label.
@@ -162,8 +164,8 @@ func (o *omissions) conflict() error {
 type rawLine interface {
 	// isBlank reports whether the line has no value, or is no row, such as a line of totals.
 	isBlank() bool
-	// cells returns the fields or JSON values by schema column. It returns none if the line cannot be
-	// split into cells.
+	// cells returns the fields or JSON values by schema column. It returns none if the line cannot
+	// be split into cells.
 	cells() map[int]any
 }
 

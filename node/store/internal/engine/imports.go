@@ -38,8 +38,8 @@ type Import struct {
 	Waiting int `json:"waiting,omitempty"`
 	// Source names the till or system that the file came from. It is empty for the default source.
 	Source string `json:"source,omitempty"`
-	// Shared is set only by List and Delete. It is the number of the import's rows that another import
-	// also contained, and that deleting this import therefore leaves in the table.
+	// Shared is set only by List and Delete. It is the number of the import's rows that another
+	// import also contained, and that deleting this import therefore leaves in the table.
 	Shared int `json:"shared,omitempty"`
 }
 
@@ -77,7 +77,8 @@ type ImportRecord struct {
 	Inherited bool `json:"inherited,omitempty"`
 	// Removes is true if the file has removed stored rows.
 	Removes bool `json:"removes,omitempty"`
-	// UnstableSplit is true if the import has taken over rows whose split depended on their whole file.
+	// UnstableSplit is true if the import has taken over rows whose split depended on their whole
+	// file.
 	UnstableSplit bool `json:"unstable_split,omitempty"`
 	// NewestEvent is the latest plausible time that the import has added to an event log, as stored.
 	NewestEvent float64 `json:"newest_event,omitempty"`

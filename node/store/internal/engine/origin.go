@@ -31,8 +31,8 @@ func (o Origin) Source() records.Source {
 	return records.Source(source)
 }
 
-// Imports returns the imports that contained the row, in ascending order. `own` is the import of the
-// row's block.
+// Imports returns the imports that contained the row, in ascending order. `own` is the import of
+// the row's block.
 func (o Origin) Imports(own uint64) (all []uint64) {
 	if o == "" {
 		return []uint64{own}
@@ -53,7 +53,8 @@ func (o Origin) Imports(own uint64) (all []uint64) {
 	return all
 }
 
-// OnlyImport returns the import that contained the row, if there is only one. `own` is as for Imports.
+// OnlyImport returns the import that contained the row, if there is only one. `own` is as for
+// Imports.
 func (o Origin) OnlyImport(own uint64) (uint64, bool) {
 	r := canon.NewReader([]byte(o))
 	r.Uint() // the source
@@ -74,8 +75,8 @@ func (o Origin) IsPosted(own *ImportRecord) bool {
 // maxImports bounds a run of imports in an origin from a malformed backup.
 const maxImports = 1 << 20
 
-// WithImports returns the origin of a row of a source that the given imports contained. `own` is the
-// import of the row's block.
+// WithImports returns the origin of a row of a source that the given imports contained. `own` is
+// the import of the row's block.
 func WithImports(source records.Source, imports []uint64, own uint64) Origin {
 	imports = slices.Compact(slices.Sorted(slices.Values(imports)))
 	if len(imports) == 1 && imports[0] == own {

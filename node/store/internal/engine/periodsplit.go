@@ -22,7 +22,9 @@ func (a *Appender) partOf(row schemas.Row, alone Part) (Part, error) {
 	if split, dated := a.periods.Split(row, a.Import.Shares.Held > 0); dated {
 		part = Parts()[split]
 	}
-	if !grouped {
+	// Totals are split by their step, so finding the stored groups would read the table for
+	// nothing.
+	if !grouped || schemas.HasTotals(a.tx.schema) {
 		return part, nil
 	}
 	stored := &a.tx.db.groupSplits

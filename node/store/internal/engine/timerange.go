@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// TimeRange summarises the times of a block's rows, as records.Seconds gives them. It lets an import
-// read only the blocks of its period.
+// TimeRange summarises the times of a block's rows, as records.Seconds gives them. It lets an
+// import read only the blocks of its period.
 type TimeRange struct {
 	// Known is false for a block from a version of choir that did not record its times.
 	Known       bool

@@ -277,9 +277,9 @@ func (tx *Tx) Rewrite(rows *Rows) error {
 	return tx.write(old.ImportID, &rows.Batch)
 }
 
-// Hide saves which rows of a block are hidden, and their origins, without rewriting the block's data.
-// It saves no other edits to the rows. Committing a change to the hidden rows invalidates open
-// snapshots, unless the block has no hidden rows left.
+// Hide saves which rows of a block are hidden, and their origins, without rewriting the block's
+// data. It saves no other edits to the rows. Committing a change to the hidden rows invalidates
+// open snapshots, unless the block has no hidden rows left.
 func (tx *Tx) Hide(rows *Rows) error {
 	old, err := tx.sourceOf(rows)
 	if err != nil {
@@ -295,7 +295,8 @@ func (tx *Tx) Hide(rows *Rows) error {
 	return nil
 }
 
-// Reassign moves a block to another import. The origins of its rows must not depend on their import.
+// Reassign moves a block to another import. The origins of its rows must not depend on their
+// import.
 func (tx *Tx) Reassign(place uint64, importID string) {
 	b := *tx.Block(place)
 	b.ImportID = importID

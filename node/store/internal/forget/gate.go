@@ -146,8 +146,8 @@ func (g *Gate) BlocksSale(row schemas.Row, s *schemas.Schema) bool {
 			g.sales.sets = g.Current().markedSets()
 		}
 	}
-	// Each request has its own gate, so an erased row would block every equal one. Only a time makes
-	// that a repeat of the erased row, and not another guest's purchase.
+	// Each request has its own gate, so an erased row would block every equal one. Only a time
+	// makes that a repeat of the erased row, and not another guest's purchase.
 	if len(g.sales.sets) == 0 || g.source == records.Loose && !hasTime(row, s) ||
 		!g.sales.blocks(row, s) {
 		return false

@@ -26,8 +26,8 @@ func NewLinks(s *schemas.Schema) *Links {
 		spellings: map[float64]bool{}, sessions: map[float64]bool{}, records: map[float64]bool{}}
 }
 
-// Add notes the links of one of the customer's rows. The time of a posted row may differ a little from
-// the one in an export.
+// Add notes the links of one of the customer's rows. The time of a posted row may differ a little
+// from the one in an export.
 func (l *Links) Add(row schemas.Row, from Provenance, posted bool) {
 	visitors := l.ids.visitors
 	if spelling, ok := visitors.spelling(row, from.Aliases); ok {

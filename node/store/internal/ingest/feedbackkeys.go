@@ -12,9 +12,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// feedbackKeys prevents prediction feedback from adding a row that the table already has, with the same
-// key or as a line of the same order. The existing row may have come from a file or from another
-// prediction. Its label is treated as an outcome that was reported earlier.
+// feedbackKeys prevents prediction feedback from adding a row that the table already has, with the
+// same key or as a line of the same order. The existing row may have come from a file or from
+// another prediction. Its label is treated as an outcome that was reported earlier.
 type feedbackKeys struct {
 	tx     *table.Tx
 	layout *records.Layout
@@ -105,10 +105,10 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	})
 }
 
-// elsewhere reports whether the table has the row of an outcome, apart from the rows that are stored
-// for this outcome (`known`). If that row has a different label, it returns an error, or corrects the
-// label if `replace` is true. A label that is missing, or was reported before its label delay, is
-// always corrected.
+// elsewhere reports whether the table has the row of an outcome, apart from the rows that are
+// stored for this outcome (`known`). If that row has a different label, it returns an error, or
+// corrects the label if `replace` is true. A label that is missing, or was reported before its
+// label delay, is always corrected.
 func (f *feedbackKeys) elsewhere(
 	outcome *records.Line, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {

@@ -225,8 +225,8 @@ func (f *fileWriter) merge(
 	return r, err
 }
 
-// storeFresh adds the new rows to the file's import, and returns that. A file that adds no row has an
-// import too, if it keeps other rows from being deleted or shows days without sales.
+// storeFresh adds the new rows to the file's import, and returns that. A file that adds no row has
+// an import too, if it keeps other rows from being deleted or shows days without sales.
 func (f *fileWriter) storeFresh(ctx context.Context, p *planner) (*engine.ImportRecord, error) {
 	staged := f.file.to.Import
 	if p.earlier != nil {
@@ -240,8 +240,8 @@ func (f *fileWriter) storeFresh(ctx context.Context, p *planner) (*engine.Import
 	if kept, err := p.keepStaged(&f.file); kept || err != nil {
 		return staged, err
 	}
-	// Copying the new rows into full blocks avoids the many small ones that deleting the others would
-	// leave.
+	// Copying the new rows into full blocks avoids the many small ones that deleting the others
+	// would leave.
 	defer f.tx.DropImport(staged.ID)
 	to := f.file.newCopy()
 	return to.Import, p.appendFresh(ctx, to, func(_ int, m *engine.Meta) engine.Part { return m.Part })

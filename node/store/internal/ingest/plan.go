@@ -24,8 +24,8 @@ import (
 //	check    refusal.go        refuse a file whose meaning is not clear
 //	finish   plan_apply.go     add the new rows, and destroy the removed ones
 //
-// Rows are matched by an external sort of their hashes, so the planner needs a few bits of memory for
-// each row. It reads only the blocks of the file's period, and those that the key index names.
+// Rows are matched by an external sort of their hashes, so the planner needs a few bits of memory
+// for each row. It reads only the blocks of the file's period, and those that the key index names.
 type planner struct {
 	tx     *table.Tx
 	src    *Source
@@ -45,7 +45,8 @@ type planner struct {
 	// exports is how this file is treated. It is `declared`, unless --replace has to stand in.
 	exports records.Exports
 	events  bool // the table is an event log
-	// onlyAdds is true if no stored row can be absent or contradicted, as in an event log or a batch.
+	// onlyAdds is true if no stored row can be absent or contradicted, as in an event log or a
+	// batch.
 	onlyAdds bool
 	// earlier is the import of the same file, or nil.
 	earlier *engine.ImportRecord
@@ -83,8 +84,8 @@ type matches struct {
 	removed rowSet
 	erased  rowSet // the stored rows that turn out to be an erased customer's
 
-	// lackedRecords counts the orders or keys of which the file has no line at all. lacksLines is true
-	// if it also lacks other lines.
+	// lackedRecords counts the orders or keys of which the file has no line at all. lacksLines is
+	// true if it also lacks other lines.
 	lackedRecords int
 	lacksLines    bool
 	// sourcedPairs counts the pairs whose stored row is not loose, and pairedDays has their days.
@@ -115,8 +116,8 @@ func (m *matches) close() {
 	m.byKey.Close()
 }
 
-// newPlanner returns a planner for rows in the transaction's schema. `absent` lists the columns that
-// all rows lack. The caller must close the planner.
+// newPlanner returns a planner for rows in the transaction's schema. `absent` lists the columns
+// that all rows lack. The caller must close the planner.
 func newPlanner(
 	ctx context.Context, tx *table.Tx, src *Source, in *incoming, gate *forget.Gate, absent []string,
 ) (_ *planner, err error) {
@@ -183,8 +184,8 @@ func (p *planner) run(ctx context.Context) error {
 	return p.markPaired(ctx)
 }
 
-// match pairs the rows in one pass for each level at which the table has stored rows. If rowsAreNew is
-// true, a row without an id meets only loose rows, and those of the same file.
+// match pairs the rows in one pass for each level at which the table has stored rows. If rowsAreNew
+// is true, a row without an id meets only loose rows, and those of the same file.
 func (p *planner) match(ctx context.Context, rowsAreNew bool) error {
 	first := &pass{planner: p, level: p.topLevel(), rowsAreNew: rowsAreNew}
 	if p.src.batch && first.level < undatedOrder {
@@ -199,8 +200,8 @@ func (p *planner) match(ctx context.Context, rowsAreNew bool) error {
 	return err
 }
 
-// level is what identifies the record of a row. A stored row may have a lower level than the rows of
-// a later file, because the table has gained a column, or because the row was posted without it.
+// level is what identifies the record of a row. A stored row may have a lower level than the rows
+// of a later file, because the table has gained a column, or because the row was posted without it.
 type level int
 
 const (

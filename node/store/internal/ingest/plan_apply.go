@@ -150,8 +150,9 @@ func (p *planner) noteSigns(ref rowRef, stored, incoming *records.Line) {
 	}
 }
 
-// isErasedEvent reports whether an erasure covers a stored event, or would once it has the values of
-// its copy. The gate has judged only the copy, which may have a later time if the table has a key.
+// isErasedEvent reports whether an erasure covers a stored event, or would once it has the values
+// of its copy. The gate has judged only the copy, which may have a later time if the table has a
+// key.
 func (p *planner) isErasedEvent(stored, completed schemas.Row, m *engine.Meta) bool {
 	if p.isErased == nil {
 		p.isErased = p.tx.Erased()
@@ -160,8 +161,8 @@ func (p *planner) isErasedEvent(stored, completed schemas.Row, m *engine.Meta) b
 }
 
 // restamp updates the metadata of a row whose values change. A correction resets the arrival time,
-// because the row may now have a time after its old arrival, and would then expire early. A row that
-// only gains ids keeps its arrival.
+// because the row may now have a time after its old arrival, and would then expire early. A row
+// that only gains ids keeps its arrival.
 func (p *planner) restamp(before, after schemas.Row, m *engine.Meta, reportsLabel, corrected bool) {
 	switch {
 	case !reportsLabel: // the stored label was not reported again
@@ -179,8 +180,8 @@ func (p *planner) restamp(before, after schemas.Row, m *engine.Meta, reportsLabe
 	}
 }
 
-// repeatRow records that a stored row was reported again with the same values. It reports whether it
-// changed m.
+// repeatRow records that a stored row was reported again with the same values. It reports whether
+// it changed m.
 func (p *planner) repeatRow(row schemas.Row, m *engine.Meta) bool {
 	if p.repeat && p.src.batch {
 		return false
@@ -208,7 +209,8 @@ func (p *planner) revives(row schemas.Row, m *engine.Meta) bool {
 	return !dated || forget.VisitorsOf(p.tx.Schema()).Guest(row)
 }
 
-// markPaired records that the file contained the paired rows, and has reported the equal ones again.
+// markPaired records that the file contained the paired rows, and has reported the equal ones
+// again.
 func (p *planner) markPaired(ctx context.Context) error {
 	var rows engine.Rows
 	for place := range placesOf(p.paired) {
@@ -268,8 +270,8 @@ func (p *planner) adopt(rows *engine.Rows) (changed bool, err error) {
 	return changed, nil
 }
 
-// appendFresh adds the rows that the table does not have. `split` gives a row's split, unless its key,
-// group or period decides that.
+// appendFresh adds the rows that the table does not have. `split` gives a row's split, unless its
+// key, group or period decides that.
 func (p *planner) appendFresh(
 	ctx context.Context, to *engine.Appender, split func(n int, staged *engine.Meta) engine.Part,
 ) error {
@@ -297,7 +299,8 @@ func (p *planner) appendFresh(
 		return err
 	}
 	next := 0
-	// addUpTo adds the fresh rows up to row `last`, whose key was first seen at the given time, or never.
+	// addUpTo adds the fresh rows up to row `last`, whose key was first seen at the given time, or
+	// never.
 	addUpTo := func(last int, firstSeen int64) (err error) {
 		for ; next <= last && err == nil; next++ {
 			switch {
@@ -317,8 +320,8 @@ func (p *planner) appendFresh(
 	return addUpTo(p.in.count-1, 0)
 }
 
-// keepStaged reports whether the staged blocks of a file can be stored as they are, and if so indexes
-// their keys.
+// keepStaged reports whether the staged blocks of a file can be stored as they are, and if so
+// indexes their keys.
 func (p *planner) keepStaged(file *stagedRows) (bool, error) {
 	if p.fresh < p.in.count || len(p.customers) > 0 || p.firstSeen.Len() > 0 {
 		return false, nil
@@ -343,8 +346,8 @@ func (p *planner) keepStaged(file *stagedRows) (bool, error) {
 	})
 }
 
-// finish writes the key index, remembers the source, and destroys the rows that the file removes. Call
-// it after the fresh rows have been added.
+// finish writes the key index, remembers the source, and destroys the rows that the file removes.
+// Call it after the fresh rows have been added.
 func (p *planner) finish(ctx context.Context) error {
 	if p.index != nil {
 		if err := p.index.Flush(); err != nil {

@@ -13,8 +13,8 @@ import (
 // The gate blocks a row by its customer or by its record. This file has what needs the result of
 // pairing, or may be done only if the file is accepted.
 
-// blockErasedSales drops the new rows without ids and customers that stand for erased rows. A row that
-// still names the erased customer uses up the tombstone of its sale first.
+// blockErasedSales drops the new rows without ids and customers that stand for erased rows. A row
+// that still names the erased customer uses up the tombstone of its sale first.
 func (p *planner) blockErasedSales() error {
 	if !p.gate.HasTombstones() || p.layout.Kind() == records.Key {
 		return nil
@@ -40,8 +40,8 @@ func (p *planner) blockErasedSales() error {
 	})
 }
 
-// blockErasedRecords adds tombstones for the records and sales for which the file names an erased customer. The
-// erasure knew only those that were stored with the name.
+// blockErasedRecords adds tombstones for the records and sales for which the file names an erased
+// customer. The erasure knew only those that were stored with the name.
 func (p *planner) blockErasedRecords() error {
 	const batchRows = 1 << 12
 	var rows []schemas.Row

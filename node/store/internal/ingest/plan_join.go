@@ -42,8 +42,8 @@ type record struct {
 
 func (r *record) size() int { return len(r.stored) + len(r.incoming) + len(r.witnesses) }
 
-// joiner walks the sorted lines of a pass. It pairs equal rows by their hashes. The records that have
-// other lines on both sides wait until enough of them justify reading their rows.
+// joiner walks the sorted lines of a pass. It pairs equal rows by their hashes. The records that
+// have other lines on both sides wait until enough of them justify reading their rows.
 type joiner struct {
 	*pass
 	run     []line // the lines with the same first two fields
@@ -148,7 +148,8 @@ func (j *joiner) endsRecord(next *line) bool {
 // countIncoming counts an admitted row of the current record, and notes if it repeats a key.
 func (j *joiner) countIncoming(l line) {
 	r := &j.current
-	if r.allIncoming++; j.level != byKey {
+	r.allIncoming++
+	if j.level != byKey {
 		return
 	}
 	own := j.in.lineOf(l.number())
@@ -270,8 +271,8 @@ func (j *joiner) repeatedKeyError() error {
 		j.repeatedKeyHint()), ErrRepeatedKey)
 }
 
-// repeatedKeyHint usually advises another key column. If the key values seem to have been rounded, it
-// says so instead, because another key column would only hide the rounding.
+// repeatedKeyHint usually advises another key column. If the key values seem to have been rounded,
+// it says so instead, because another key column would only hide the rounding.
 func (j *joiner) repeatedKeyHint() string {
 	for _, d := range cmp.Or(j.src.CSV.Review, &validate.Review{}).Warned {
 		if d.Kind == validate.Rounded && slices.Contains(j.index.Columns, d.Column) {
@@ -281,7 +282,8 @@ func (j *joiner) repeatedKeyHint() string {
 	return "set key: true on another column that distinguishes these rows, or remove the duplicates"
 }
 
-// noteFirstSeen records the first period of a new row whose key the table had before, in any source.
+// noteFirstSeen records the first period of a new row whose key the table had before, in any
+// source.
 func (s *pass) noteFirstSeen(l *line) error {
 	key, _ := table.SplitKey(l[lineRecord], l[lineOrder])
 	first, err := s.index.FirstSeen(key)

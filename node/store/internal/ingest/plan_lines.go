@@ -19,10 +19,11 @@ type line sorter.Record
 
 // The fields of a line.
 const (
-	// lineRecord identifies the record. Its top bits are the day, if the record has one, so that rows
-	// are visited in about the order in which they are stored.
+	// lineRecord identifies the record. Its top bits are the day, if the record has one, so that
+	// rows are visited in about the order in which they are stored.
 	lineRecord = iota
-	// lineOrder holds 32 more bits of the record, or for a day its item. 32 bits of lineValues follow.
+	// lineOrder holds 32 more bits of the record, or for a day its item. 32 bits of lineValues
+	// follow.
 	lineOrder
 	lineValues // hash of the values
 	lineRow    // the rowRef or the incoming row's number, and then 16 bits of flags
@@ -58,7 +59,8 @@ type pass struct {
 	reduced *records.Layout
 	// repeats stands in for the records of unidentified rows. It is nil at other levels.
 	repeats *repeatFinder
-	// found is a Bloom filter of the incoming records. It keeps most other stored rows out of the sort.
+	// found is a Bloom filter of the incoming records. It keeps most other stored rows out of the
+	// sort.
 	found     bitset
 	foundBits uint64
 	// lower lists, by level, the blocks with rows that this pass leaves to a later one.
@@ -69,7 +71,8 @@ type pass struct {
 // may matter. It returns the blocks for later passes.
 func (s *pass) run(ctx context.Context, blocks []*engine.Block) (_ [levels][]*engine.Block, err error) {
 	s.reduced = s.layout.UpTo(s.level.kind())
-	if s.lines = s.byKey; s.level != byKey {
+	s.lines = s.byKey
+	if s.level != byKey {
 		s.lines = s.tx.NewSorter()
 		defer s.lines.Close()
 	}
@@ -152,8 +155,8 @@ func (s *pass) withBlocksOfKeys(blocks []*engine.Block) ([]*engine.Block, error)
 	return slices.DeleteFunc(slices.Clone(all), func(b *engine.Block) bool { return !places[b.Place] }), err
 }
 
-// describe returns the line of a row at this level, as if its day were the given one. ok is false if
-// the row lacks the values for that.
+// describe returns the line of a row at this level, as if its day were the given one. ok is false
+// if the row lacks the values for that.
 func (s *pass) describe(row *records.Line, day int64) (l line, ok bool) {
 	var record records.Record
 	switch s.level {
@@ -177,7 +180,8 @@ func (s *pass) describe(row *records.Line, day int64) (l line, ok bool) {
 	if s.level == byDay {
 		// A very large day is paired in parts, which must not separate the versions of a sale.
 		item, hasItem := s.layout.ItemHash(row.Row)
-		if record.Low = uint32(item); !hasItem {
+		record.Low = uint32(item)
+		if !hasItem {
 			record.Low = uint32(int64(at))
 		}
 	}
@@ -292,8 +296,8 @@ func (s *pass) addLine(row *storedRow, day int64, flags uint64) error {
 	return s.lines.Add(sorter.Record(l))
 }
 
-// inPeriod reports whether the file covers the time of a stored line. In a table without times, a file
-// covers everything.
+// inPeriod reports whether the file covers the time of a stored line. In a table without times, a
+// file covers everything.
 func (p *planner) inPeriod(l *line) bool {
 	at, dated := l.time()
 	period := p.in.period
@@ -383,7 +387,8 @@ func (p *planner) meetsSource(stored records.Source) bool {
 	return stored == p.source || stored == records.Loose || p.source == records.Loose
 }
 
-// mayMeet reports whether a block has rows that the incoming rows' source meets, without reading it.
+// mayMeet reports whether a block has rows that the incoming rows' source meets, without reading
+// it.
 func (p *planner) mayMeet(b *engine.Block) bool {
 	for origin := range b.Origins() {
 		if p.meetsSource(origin.Source()) {

@@ -7,8 +7,8 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// resolve decides what becomes of the lines of a record that have no equal partner. `loaded` has their
-// values if joiner.needsValues asked for them.
+// resolve decides what becomes of the lines of a record that have no equal partner. `loaded` has
+// their values if joiner.needsValues asked for them.
 func (s *pass) resolve(r *record, loaded loadedRows) error {
 	r.stored = slices.DeleteFunc(r.stored,
 		func(l line) bool { return l.is(isPosted) && s.paired.has(l.ref()) })
@@ -100,8 +100,8 @@ func (s *pass) findPartners(r *record, loaded loadedRows) []int {
 }
 
 // rowsOfKey returns the stored rows that an incoming key may replace. A batch without a source
-// replaces another till's row only if nothing tells the two apart. A file prefers its source's own row
-// to a posted one.
+// replaces another till's row only if nothing tells the two apart. A file prefers its source's own
+// row to a posted one.
 func (s *pass) rowsOfKey(r *record, loaded loadedRows) []line {
 	incoming := loaded[r.incoming[0][lineRow]]
 	hasOwn := slices.ContainsFunc(r.stored, func(l line) bool { return !l.is(isLoose) })
@@ -140,12 +140,10 @@ func (s *pass) notePair(r *record, stored, incoming *line) {
 	if stored.is(isLoose) {
 		return
 	}
-	at, dated := incoming.time()
-	if s.sourcedPairs++; !dated {
-		return
+	s.sourcedPairs++
+	if at, dated := incoming.time(); dated {
+		s.pairedDays.add(s.layout.Day(at))
 	}
-	day := s.layout.Day(at)
-	s.pairedDays.add(day)
 }
 
 // pairWitnesses takes the stored lines that a witness stands for off the record. If they have no
@@ -235,8 +233,8 @@ func (s *pass) isMissing(l *line, repeated bool) bool {
 	return s.exports == records.Orders || l.is(isPosted) || !dated || s.inPeriod(l)
 }
 
-// isAtEdge reports whether a stored line has the file's first or last time. An export of the last so
-// many rows may be cut there, unless the owner has said that it holds whole orders or days.
+// isAtEdge reports whether a stored line has the file's first or last time. An export of the last
+// so many rows may be cut there, unless the owner has said that it holds whole orders or days.
 func (s *pass) isAtEdge(l *line) bool {
 	period := s.in.period
 	if s.src.Replace || s.exports == records.Orders || s.exports == records.Rows {

@@ -10,13 +10,14 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// repeatFinder decides which stored rows without an id or a time a file may repeat. Equal rows prove
-// nothing in such a table, so package overlap compares the file with each earlier file as a whole.
+// repeatFinder decides which stored rows without an id or a time a file may repeat. Equal rows
+// prove nothing in such a table, so package overlap compares the file with each earlier file as a
+// whole.
 type repeatFinder struct {
 	// inputs hashes the columns that every version of a row has. They stand in for its record.
 	inputs *rowHasher
-	// overlapped holds the imports that the file overlaps, by ImportRecord.Order. A row counts for the
-	// last import that contained it.
+	// overlapped holds the imports that the file overlaps, by ImportRecord.Order. A row counts for
+	// the last import that contained it.
 	overlapped map[uint64]bool
 }
 
@@ -27,8 +28,8 @@ func (f *repeatFinder) recordOf(row schemas.Row) records.Record {
 
 func (f *repeatFinder) trusts(row *storedRow) bool { return row.inSameFile || f.overlapped[row.last] }
 
-// findRepeats compares the unsettled incoming rows with the unidentified rows of the given blocks. It
-// returns the blocks whose rows the file may repeat.
+// findRepeats compares the unsettled incoming rows with the unidentified rows of the given blocks.
+// It returns the blocks whose rows the file may repeat.
 func (s *pass) findRepeats(
 	ctx context.Context, blocks []*engine.Block,
 ) (*repeatFinder, []*engine.Block, error) {
@@ -117,7 +118,8 @@ func (s *pass) judge(ctx context.Context, f *repeatFinder, h *rowHasher, blocks 
 	return err
 }
 
-// omitKeptIDs makes the hasher compare entities only by their hashes, because older rows lack the ids.
+// omitKeptIDs makes the hasher compare entities only by their hashes, because older rows lack the
+// ids.
 func (h *rowHasher) omitKeptIDs(s *schemas.Schema) {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; schemas.KeepsID(c) {

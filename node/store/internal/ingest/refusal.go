@@ -25,17 +25,17 @@ var (
 	// ErrOlderFile means that the file is older than the table, and would undo later changes.
 	// Source.Replace settles it.
 	ErrOlderFile = errors.New("the file is older than the stored rows")
-	// ErrOverlap means that the file overlaps stored rows without ids in a way that only a key could
-	// settle.
+	// ErrOverlap means that the file overlaps stored rows without ids in a way that only a key
+	// could settle.
 	ErrOverlap = errors.New("the file overlaps rows that have no key")
 )
 
-// minRepeatedRows is the number of rows that a file must repeat, without lacking any, to cast doubt on
-// a remembered declaration that all rows are new. Fewer may be equal by chance.
+// minRepeatedRows is the number of rows that a file must repeat, without lacking any, to cast doubt
+// on a remembered declaration that all rows are new. Fewer may be equal by chance.
 const minRepeatedRows = 10
 
-// checkDeclaredRows refuses a file that seems to repeat stored rows without ids, although the source's
-// files were declared to hold only new rows.
+// checkDeclaredRows refuses a file that seems to repeat stored rows without ids, although the
+// source's files were declared to hold only new rows.
 func (p *planner) checkDeclaredRows(ctx context.Context) error {
 	if p.exports != records.Rows || p.src.Exports != "" || p.src.Replace || p.src.batch ||
 		p.earlier != nil || p.layout.Kind().HasID() || p.topLevel() == byPixels {
@@ -56,7 +56,8 @@ func (p *planner) checkDeclaredRows(ctx context.Context) error {
 		"hold only new rows", format.Count(trial.sourcedPairs, "row"), p.filesOf(trial.paired))
 }
 
-// check refuses a file whose meaning is not clear. It follows the order of docs/reference/imports.md.
+// check refuses a file whose meaning is not clear. It follows the order of
+// docs/reference/imports.md.
 func (p *planner) check(ctx context.Context) error {
 	if p.src.batch {
 		return nil
@@ -98,8 +99,8 @@ func (p *planner) checkOverlap() error {
 	return nil
 }
 
-// checkDeclared refuses a file whose result depends on what the source's files hold, until the owner
-// has said that.
+// checkDeclared refuses a file whose result depends on what the source's files hold, until the
+// owner has said that.
 func (p *planner) checkDeclared(ctx context.Context) error {
 	if p.declared != "" {
 		return nil
@@ -132,8 +133,8 @@ func (p *planner) lackedText() string {
 	return format.Count(p.lacked.count(), "row")
 }
 
-// checkNotOlder refuses a file that ends before the table does, and would undo a later change. Files
-// that hold only changes may end on any day.
+// checkNotOlder refuses a file that ends before the table does, and would undo a later change.
+// Files that hold only changes may end on any day.
 func (p *planner) checkNotOlder(ctx context.Context) error {
 	if !p.in.period.dated || p.exports != "" && p.exports != records.Complete {
 		return nil
@@ -163,9 +164,9 @@ func (p *planner) checkNotOlder(ctx context.Context) error {
 		p.filesOf(p.removed, p.undone, p.paired))
 }
 
-// newestDay returns the day of the source's newest row from a file, if that is the file's last day or
-// later. Otherwise it returns an earlier day. A row that is dated after tomorrow does not count, so
-// that one wrong date does not make every file look old.
+// newestDay returns the day of the source's newest row from a file, if that is the file's last day
+// or later. Otherwise it returns an earlier day. A row that is dated after tomorrow does not count,
+// so that one wrong date does not make every file look old.
 func (p *planner) newestDay(ctx context.Context) (int64, error) {
 	const day = 25 * 60 * 60
 	last := p.in.period.last

@@ -70,8 +70,8 @@ func (p *planner) meetEarlier(earlier *engine.ImportRecord) {
 		(p.src.Exports == "" || p.src.Exports == p.sources.Exports[p.source])
 }
 
-// rowsOfEarlier counts the stored rows that the earlier import of the file contained, and those among
-// them that belong to another source.
+// rowsOfEarlier counts the stored rows that the earlier import of the file contained, and those
+// among them that belong to another source.
 func (p *planner) rowsOfEarlier() (rows, foreign int) {
 	st := p.tx.Base()
 	imports := engine.ImportsByID(st.Imports)
@@ -80,7 +80,8 @@ func (p *planner) rowsOfEarlier() (rows, foreign int) {
 			if !p.provenanceOf(origin, imports[b.ImportID]).inSameFile {
 				continue
 			}
-			if rows += n; !p.meetsSource(origin.Source()) {
+			rows += n
+			if !p.meetsSource(origin.Source()) {
 				foreign += n
 			}
 		}
@@ -88,8 +89,8 @@ func (p *planner) rowsOfEarlier() (rows, foreign int) {
 	return rows, foreign
 }
 
-// checkSameSource refuses a file that was imported before under another source, because its rows would
-// be stored for both.
+// checkSameSource refuses a file that was imported before under another source, because its rows
+// would be stored for both.
 func (p *planner) checkSameSource() error {
 	if p.earlier == nil {
 		return nil
@@ -101,8 +102,8 @@ func (p *planner) checkSameSource() error {
 		"data delete %s, then import it again", p.earlier.File, p.earlier.ID)
 }
 
-// checkSameRows refuses a file that was imported before, and now yields rows that are not recognised as
-// versions of those. Its format options, or the table's, must have changed.
+// checkSameRows refuses a file that was imported before, and now yields rows that are not
+// recognised as versions of those. Its format options, or the table's, must have changed.
 func (p *planner) checkSameRows() error {
 	if p.earlier == nil || p.fresh == 0 {
 		return nil

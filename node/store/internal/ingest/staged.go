@@ -36,9 +36,10 @@ func (f *stagedRows) count(admitted bool) {
 	f.read++
 }
 
-// numbers returns a function that gives the position of a staged row in the file, counting from 1. It
-// must be called in ascending order. A row's split depends on its position. Rows that were skipped as
-// expired or blocked are therefore counted too, so that they do not change the split of any other row.
+// numbers returns a function that gives the position of a staged row in the file, counting from 1.
+// It must be called in ascending order. A row's split depends on its position. Rows that were
+// skipped as expired or blocked are therefore counted too, so that they do not change the split of
+// any other row.
 func (f *stagedRows) numbers() func(n int) int {
 	position := 0
 	next := 0 // the first staged row after `position`

@@ -83,8 +83,9 @@ type Verdict struct {
 	// Distinct is true if no row occurs twice within the file, and no row occurs twice within the
 	// import.
 	Distinct bool
-	// Ambiguous is true if the file overlaps only a part of the import, and at least one of its new rows
-	// can be expected to equal a row of the other part. Equal rows then do not show which rows are new.
+	// Ambiguous is true if the file overlaps only a part of the import, and at least one of its new
+	// rows can be expected to equal a row of the other part. Equal rows then do not show which rows
+	// are new.
 	Ambiguous bool
 }
 

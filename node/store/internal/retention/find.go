@@ -78,8 +78,9 @@ type OwnedRows struct {
 	// Since is when the table first received a training or validation row of this owner. It is zero
 	// if all of the owner's rows are in the test split.
 	Since time.Time `json:"since,omitzero"`
-	// Ownerless is the number of rows that were stored before the table had its owner column, and that
-	// no file has repeated since. OwnerlessImports lists their imports. Guests' rows do not count.
+	// Ownerless is the number of rows that were stored before the table had its owner column, and
+	// that no file has repeated since. OwnerlessImports lists their imports. Guests' rows do not
+	// count.
 	Ownerless        int        `json:"ownerless"`
 	OwnerlessImports []string   `json:"ownerless_imports,omitempty"`
 	Rows             []OwnedRow `json:"rows,omitempty"`  // empty after an erasure

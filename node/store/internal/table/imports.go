@@ -113,8 +113,8 @@ func (d *deletion) others(imports []uint64) []uint64 {
 	return slices.DeleteFunc(imports, func(order uint64) bool { return order == d.of.Order })
 }
 
-// releaseBlock destroys the rows of d.rows that only the import contained. If the block is the import's
-// own, it passes to the oldest import that contained any of the other rows.
+// releaseBlock destroys the rows of d.rows that only the import contained. If the block is the
+// import's own, it passes to the oldest import that contained any of the other rows.
 func (d *deletion) releaseBlock(b *engine.Block) error {
 	own := b.ImportID == d.of.ID
 	filed := d.byID[b.ImportID].Order
@@ -166,7 +166,8 @@ func (d *deletion) releaseBlock(b *engine.Block) error {
 }
 
 // dropUnusedImports removes those of the given imports that have no row left, and contained none of
-// the remaining rows. An import that has lost rows to damage is kept, because those may be restored.
+// the remaining rows. An import that has lost rows to damage is kept, because those may be
+// restored.
 func (tx *Tx) dropUnusedImports(candidates map[uint64]bool) {
 	if len(candidates) == 0 {
 		return

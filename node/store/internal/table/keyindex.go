@@ -225,8 +225,8 @@ func (x *KeyIndex) Flush() error {
 	})
 }
 
-// Append adds a row and records its key for the index. No stored row of the same source may have the
-// key. m.FirstSeen must be the result of FirstSeen. The row's split is derived from the key.
+// Append adds a row and records its key for the index. No stored row of the same source may have
+// the key. m.FirstSeen must be the result of FirstSeen. The row's split is derived from the key.
 func (x *KeyIndex) Append(a *engine.Appender, row schemas.Row, m engine.Meta) (err error) {
 	key, _ := RowKey(x.keys, row)
 	m.Part = engine.PartOfHash(a.Import.Shares, key.High)

@@ -21,7 +21,8 @@ type lateOwners struct {
 	Columns []string `json:"columns"`
 	// Imports has the ImportRecord.Order of the earlier imports whose files were not read again.
 	Imports []uint64 `json:"imports"`
-	// Until is the last arrival time without the columns. Feedback and posts go on in their imports.
+	// Until is the last arrival time without the columns. Feedback and posts go on in their
+	// imports.
 	Until int64 `json:"until"`
 }
 

@@ -36,9 +36,9 @@ type viewValues struct {
 
 func (v viewValues) Get(room []byte, name string) ([]byte, error) { return v.view.Value(room, name) }
 
-// EachLine calls `do` for every stored line, in any source, of the records of a few rows that have a
-// key or an order number. The line is row i of `block`, which is valid during the call. `layout` must
-// be that of the given rows. Only the blocks that may hold the records are read.
+// EachLine calls `do` for every stored line, in any source, of the records of a few rows that have
+// a key or an order number. The line is row i of `block`, which is valid during the call. `layout`
+// must be that of the given rows. Only the blocks that may hold the records are read.
 func (v View) EachLine(
 	layout *records.Layout, rows []schemas.Row,
 	do func(record records.Record, block *engine.Rows, i int) error,

@@ -91,7 +91,8 @@ func (w *logWriter) matchRecord(b *predictionlog.Batch, s *storedRecord) {
 	}
 }
 
-// eachLineNear calls `do` for the stored lines of the requests' records, and may call it for others.
+// eachLineNear calls `do` for the stored lines of the requests' records, and may call it for
+// others.
 func eachLineNear(
 	view View, schema *schemas.Schema, requests []schemas.Row, do func(block *engine.Rows, i int),
 ) error {

@@ -15,14 +15,14 @@ var ErrUnstableSplit = errors.New("private jobs cannot use these rows, because e
 	"depends on all other rows; either delete the import and import each split from its own file " +
 	"with --part, or add a key to the schema")
 
-// ErrRemovesRows means that a file may have removed rows by lacking them, so one row's presence depends
-// on other rows.
+// ErrRemovesRows means that a file may have removed rows by lacking them, so one row's presence
+// depends on other rows.
 var ErrRemovesRows = errors.New("private jobs cannot use a table that was imported with --exports " +
 	"complete or --replace, because one row of a file then decides whether others are removed; delete " +
 	"all imports, and import the files with --exports orders or --exports rows")
 
-// CheckStableSplit returns an error if adding one row to an imported file could move other rows to a
-// different split, or remove them. A private job cannot use such rows.
+// CheckStableSplit returns an error if adding one row to an imported file could move other rows to
+// a different split, or remove them. A private job cannot use such rows.
 func CheckStableSplit(st *engine.State) error {
 	if st.ValueID(removesName) != 0 && len(st.Imports) > 0 {
 		return ErrRemovesRows

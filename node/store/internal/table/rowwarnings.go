@@ -26,6 +26,9 @@ func (t *Table) RowWarnings() (all []string) {
 	for _, w := range t.labelWarnings(sn, false) {
 		all = append(all, w.Text+"; "+w.Fix)
 	}
+	if schemas.HasTotals(schema) { // totals are split by their step, whatever their lines' splits
+		return all
+	}
 	// Errors mean damage, which is reported separately.
 	if straddling, _ := t.Straddling(sn); straddling.count() > 0 {
 		all = append(all, fmt.Sprintf("table %s has %s that cannot be evaluated, because the same "+

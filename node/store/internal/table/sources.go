@@ -12,8 +12,8 @@ import (
 // sourcesName is the name of the value that holds a table's Sources.
 const sourcesName = "sources"
 
-// removesName is the name of an empty value. It exists once a file could remove rows merely by lacking
-// them, until the table's imports have been deleted.
+// removesName is the name of an empty value. It exists once a file could remove rows merely by
+// lacking them, until the table's imports have been deleted.
 const removesName = "files remove rows"
 
 // MaxSources is the maximum number of named sources in a table. A posted key is looked up in each.
@@ -79,9 +79,9 @@ func (s Sources) Meeting(source records.Source) []records.Source {
 	return all
 }
 
-// IndexKey returns the entry of the key index that locates a source's row with a key. Loose rows and
-// those of the default source share the key's own entry, which also holds the first period for all
-// sources. The entries of one key differ only in their last bits, so they lie on the same page.
+// IndexKey returns the entry of the key index that locates a source's row with a key. Loose rows
+// and those of the default source share the key's own entry, which also holds the first period for
+// all sources. The entries of one key differ only in their last bits, so they lie on the same page.
 func IndexKey(key keyindex.Key, source records.Source) keyindex.Key {
 	if source > records.DefaultSource {
 		key.Low ^= uint32(source)

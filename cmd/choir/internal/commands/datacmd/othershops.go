@@ -43,8 +43,8 @@ func checkOtherShops(
 		case found.err != nil:
 			findings = append(findings,
 				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
-		// This shop has rows that were stored without their customer id. If the first shop has no data
-		// for the customer, these rows may be the customer's, so report them.
+		// This shop has rows that were stored without their customer id. If the first shop has no
+		// data for the customer, these rows may be the customer's, so report them.
 		case found.ownerless && own.found == "":
 			findings = append(findings, fmt.Sprintf("shop %s has rows without a customer id, which may "+
 				"belong to this customer", shop.Name))

@@ -259,7 +259,8 @@ func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) er
 
 // importAdded imports the rows of the values that were added to a shop's filter. now.Imported lists
 // them together with the earlier values. On their own, these rows may look like an export that
-// lacks all others. The rows of all values are then imported, unless that could undo a later import.
+// lacks all others. The rows of all values are then imported, unless that could undo a later
+// import.
 func (j *folderJob) importAdded(
 	ctx context.Context, s *shop, now *importState, added *readers.Filter,
 ) error {
