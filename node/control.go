@@ -50,7 +50,8 @@ func (n *Node) startControl() (*control, error) {
 		return nil, fmt.Errorf("create control socket: %w", err)
 	}
 	return &control{listener: l,
-		http: &http.Server{Handler: n.controlHandler(true), ReadHeaderTimeout: 5 * time.Second}}, nil
+		http: &http.Server{Handler: n.controlHandler(true), ReadHeaderTimeout: 5 * time.Second},
+	}, nil
 }
 
 // shortPath returns an equivalent of path that fits the 107-byte limit on socket paths. A long path

@@ -196,8 +196,8 @@ func (c *Controller) transfer(
 	}
 	err = c.call(ctx, http.MethodPost, c.path(command), body, &out)
 	if errors.Is(err, errNodeStopped) {
-		err = usererr.WithHint(err, "run the same command again, whether or not the node is running; "+
-			"an import stores all of a file or nothing, and never the same file twice")
+		err = usererr.WithHint(err, "run the same command again, whether or not the node is "+
+			"running; an import stores all of a file or nothing, and never the same file twice")
 	}
 	return out, err
 }

@@ -55,7 +55,8 @@ func (s lineShop) lines(from, to int, closed bool) (all []line) {
 	for i := from; i < to; i++ {
 		n := max(i, -i)
 		for _, price := range []int{n % 40, n % 40, 50 + n%40} {
-			l := line{fmt.Sprint(i), fmt.Sprintf("c%d@example.org", i%50), s.placed(i), fmt.Sprint(price),
+			l := line{fmt.Sprint(i), fmt.Sprintf("c%d@example.org", i%50), s.placed(i),
+				fmt.Sprint(price),
 				fmt.Sprint(n%2 == 0 && !(closed && isCancelled(n))), "open"}
 			if closed {
 				l[5] = fmt.Sprint(isCancelled(n))
@@ -85,7 +86,8 @@ func (s lineShop) load(src store.Source, lines []line) {
 	for _, l := range lines {
 		file = append(file, strings.Join(l[:], ","))
 	}
-	if _, err := s.table.Import(s.t.Context(), strings.NewReader(strings.Join(file, "\n")), src); err != nil {
+	if _, err := s.table.Import(s.t.Context(), strings.NewReader(strings.Join(file, "\n")),
+		src); err != nil {
 		s.t.Fatal(err)
 	}
 	s.live.Refresh(s.t.Context())

@@ -118,7 +118,8 @@ func (s *moveState) prepare(
 	if err != nil {
 		return false, err
 	}
-	return false, errors.Join(s.Files.Write(cfg.Dir, dataKey), httptoken.Adopt(cfg.Dir, s.HTTPToken))
+	return false, errors.Join(s.Files.Write(cfg.Dir, dataKey),
+		httptoken.Adopt(cfg.Dir, s.HTTPToken))
 }
 
 // takeOver returns nil once the coordinators have recorded this node as the successor of m.From.

@@ -384,7 +384,8 @@ func (l *life) importExport(s *lifeShop, part store.Part, rows []*rawRow) store.
 func (l *life) importFile(s *lifeShop, name string, part store.Part, text string) (done store.Imported) {
 	if s.node == nil {
 		l.must(json.Unmarshal([]byte(l.choir("data import --config ./%s.yaml --table %s --part %s "+
-			"--exports rows -o json %s", s.name, name, part, l.write("rows.csv", "%s", text))), &done))
+			"--exports rows -o json %s", s.name, name, part, l.write("rows.csv", "%s", text))),
+			&done))
 		return done
 	}
 	table, err := s.node.Tables().Find(name)

@@ -285,7 +285,9 @@ func TestNoRequestBringsAnErasedOrderBack(t *testing.T) {
 
 func TestRequestsAndFeedbackMatchAnAddressInAnyCase(t *testing.T) {
 	s := ordersServer(t, "P0,bob@example.org,5,false,,,\n")
-	predict := func(id, who string) string { return predictionOf(t, s, "{"+orderInputs(id, who)+"}") }
+	predict := func(id, who string) string {
+		return predictionOf(t, s, "{"+orderInputs(id, who)+"}")
+	}
 	feedback := func(id string) *FeedbackTaken {
 		t.Helper()
 		taken, err := s.addFeedback(Feedback{PredictionID: id, Outcome: true})

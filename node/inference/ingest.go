@@ -96,7 +96,8 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 	var asIs string
 	known := map[string]*string{"format": &o.Format, "separator": &o.Separator, "numbers": &o.Numbers,
 		"dates": &o.Dates, "zone": &o.Zone, "missing": &o.Missing, "positive": &o.Positive,
-		"encoding": &o.Encoding, "part": (*string)(&src.Part), "as_is": &asIs, "source": &src.System}
+		"encoding": &o.Encoding, "part": (*string)(&src.Part), "as_is": &asIs,
+		"source": &src.System}
 	given, err := url.ParseQuery(query)
 	if err != nil {
 		return src, fmt.Errorf("query: %w; encode semicolons as %%3B", err)

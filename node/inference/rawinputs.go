@@ -195,7 +195,8 @@ func (a *inputRestorer) onlyInRelease(n int, row schemas.Row) (lost []rawInput) 
 			lost = append(lost, rawInput{Row: n, Column: c.Name, Value: idsIn(values)})
 		case !math.IsNaN(row[from]):
 		case c.Kind == schemas.Category:
-			lost = append(lost, rawInput{Row: n, Column: c.Name, Value: c.Categories[int(values[0])]})
+			lost = append(lost, rawInput{Row: n, Column: c.Name,
+				Value: c.Categories[int(values[0])]})
 		case len(c.Categories) > 0:
 			lost = append(lost, rawInput{Row: n, Column: c.Name,
 				Value: c.Categories[int(values[0])-1]})

@@ -45,7 +45,8 @@ func contents(t *testing.T, s *Store) string {
 	for _, i := range s.List() {
 		i.ID = ""
 		// The digests of released stores were computed without these fields.
-		fmt.Fprintln(&b, strings.Replace(fmt.Sprintf("%+v", i), " Waiting:0 Source: Shared:0", "", 1))
+		fmt.Fprintln(&b, strings.Replace(fmt.Sprintf("%+v", i), " Waiting:0 Source: Shared:0", "",
+			1))
 	}
 	for _, part := range Parts() {
 		rows, err := s.Rows(part)

@@ -10,7 +10,8 @@ import (
 
 func TestIdempotencyKeysSurviveRestores(t *testing.T) {
 	post := func(s *Store, token string, rows int) (Appended, error) {
-		return s.Append(t.Context(), strings.NewReader(nodetest.CSV(rows)), Source{Name: "http"}, token)
+		return s.Append(t.Context(), strings.NewReader(nodetest.CSV(rows)), Source{Name: "http"},
+			token)
 	}
 	wantAdded := func(s *Store, token string, rows, added int) {
 		t.Helper()

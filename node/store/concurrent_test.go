@@ -31,7 +31,8 @@ func TestConcurrentUse(t *testing.T) {
 			for k := range 4 {
 				csv := nodetest.CSV(size + 100*k + 1)
 				done, err := s.Import(t.Context(), strings.NewReader(csv),
-					Source{Name: "a.csv", Part: Train, Exports: ExportsRows, CSV: readers.CSV{AsIs: true}})
+					Source{Name: "a.csv", Part: Train, Exports: ExportsRows,
+						CSV: readers.CSV{AsIs: true}})
 				if err != nil {
 					t.Error(err)
 				}

@@ -26,15 +26,10 @@ func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetS
 // cancelled. Memory use is independent of the file size, unless the schema builds sequences from
 // earlier rows.
 //
-// If the schema has a key, Import upserts: it skips unchanged rows and replaces changed rows.
-// With Schema.ReplaceGroups, it does the same for the rows of each group and time. Otherwise it
-// adds all rows, with these exceptions:
-//
-//   - If a file with the same bytes was imported before, Import only restores the rows that Repair
-//     dropped. It returns an error if the settings have changed so that the file would now produce
-//     different rows.
-//   - From a sheet of a workbook, Import adds only the rows that are not in the sheets already
-//     imported.
+// The file adds new records, updates those that it repeats, and removes absent ones if
+// Source.Exports says so. If the right outcome is ambiguous, Import changes nothing and returns
+// ErrUndeclared, ErrOtherSource, ErrOlderFile or ErrOverlap. The exact rule is in
+// docs/reference/imports.md.
 //
 // If a stored row has no owner and the file has an equal row with an owner, the stored row gets
 // that owner. If that owner has been erased, the stored row is destroyed instead.
@@ -60,8 +55,8 @@ func (s *Store) ImportIDX(
 // batches with the same Source.Name and split percentages belong to one import. The batch is held
 // in memory, so it is limited to 10,000 rows and 2^20 values.
 //
-// If the table has a key column, Append upserts as Import does. However, it never matches rows that
-// were stored before the table had a key.
+// A batch removes nothing. Its rows update the stored rows with the same key, and are otherwise
+// new. A later file that repeats them does not add them again.
 //
 // `token` is an idempotency token, which makes Append safe to retry. If the token was used in the
 // last seven days, Append only restores the batch's rows that Repair has dropped. If the token is

@@ -125,9 +125,11 @@ func TestAFileUpdatesTheRecordsThatItRepeats(t *testing.T) {
 		asked               Exports
 		want, summaryEnding string
 	}{
-		"scattered and identical lines": {nil, "a:1=0 b:2=0 a:1=0", "a:1=0 c:3=0 a:1=0 b:2=1 a:1=0", "",
+		"scattered and identical lines": {nil, "a:1=0 b:2=0 a:1=0", "a:1=0 c:3=0 a:1=0 b:2=1 a:1=0",
+			"",
 			"1=0 1=0 1=0 2=1 3=0", "2 rows added, 1 replaced, 2 unchanged"},
-		"a stored schema's key": {replaceGroups, "a:1=0", "a:1=1", "", "1=1", "1 replaced, 0 unchanged"},
+		"a stored schema's key": {replaceGroups, "a:1=0", "a:1=1", "", "1=1",
+			"1 replaced, 0 unchanged"},
 		"an exchanged line": {nil, "a:1=0 a:2=0 a:3=0", "a:1=0 a:2=0 a:4=0", "", "1=0 2=0 4=0",
 			"1 row added, 0 replaced, 2 unchanged, 1 removed"},
 		"a cancelled order": {nil, "a:1=0 b:2=0 c:3=0", "a:1=0 c:3=0", ExportsComplete, "1=0 3=0",
@@ -136,21 +138,25 @@ func TestAFileUpdatesTheRecordsThatItRepeats(t *testing.T) {
 			"1 replaced, 0 unchanged, 1 removed"},
 		"only changed lines": {nil, "a:1=0 a:2=0 b:3=0", "a:1=1", ExportsRows, "1=1 2=0 3=0",
 			"1 replaced, 0 unchanged"},
-		"an order that is cut at the file's start": {nil, "a:1=0 a:2=0 b1:3=0", "a:2=0 b1:3=0 c2:4=0", "",
+		"an order that is cut at the file's start": {nil, "a:1=0 a:2=0 b1:3=0",
+			"a:2=0 b1:3=0 c2:4=0", "",
 			"1=0 2=0 3=0 4=0", "1 row added, 0 replaced, 2 unchanged"},
-		"a line that is pending again": {withPending, "a:1=1 b:2=0", "a:1=sent b:2=0", "", "1=1 2=0",
+		"a line that is pending again": {withPending, "a:1=1 b:2=0", "a:1=sent b:2=0", "",
+			"1=1 2=0",
 			"0 rows added, 0 replaced, 2 unchanged"},
 		"a line without its outcome": {nil, "a:1=1 b:2=0", "a:1= b:2=0", "", "1=1 2=0",
 			"1 unchanged, 1 row without an outcome skipped"},
 		"a reused number": {nil, "a:1=0", "a1:2=0", "", "1=0 2=0", "1 row added"},
-		"no time":         {noTime, "a:1=0 b:2=0", "a1:1=1 b:2=0", "", "1=1 2=0", "1 replaced, 1 unchanged"},
+		"no time": {noTime, "a:1=0 b:2=0", "a1:1=1 b:2=0", "", "1=1 2=0",
+			"1 replaced, 1 unchanged"},
 		"a credit note": {purchaseLog, "a:1=1 a:2=2", "a:1=1 a:2=2 a:-1=1", "", "-1=1 1=1 2=2",
 			"1 row added, 0 replaced, 2 unchanged"},
 		"another quantity": {purchaseLog, "a:1=1 a:2=2", "a:3=2 a:1=1", "", "1=1 3=2",
 			"1 replaced, 1 unchanged"},
 		"more sales on the same day": {dayLog, "a:1=1 b:1=2", "b:1=2 c:1=1", ExportsRows,
 			"1=1 1=1 1=2 1=2", "2 rows added"},
-		"the same day again, with more sales": {dayLog, "a:1=1 b:1=2", "a:1=1 b:1=2 c:1=1", ExportsComplete,
+		"the same day again, with more sales": {dayLog, "a:1=1 b:1=2", "a:1=1 b:1=2 c:1=1",
+			ExportsComplete,
 			"1=1 1=1 1=2", "1 row added, 0 replaced, 2 unchanged"},
 		"an outcome without a group": {noGroup, "a:1=0 b:2=0", "a:1=1 b:2=0", "", "1=1 2=0",
 			"1 replaced, 1 unchanged"},
@@ -308,7 +314,8 @@ func TestAGuestsLinesStayWithoutACustomer(t *testing.T) {
 		file += fmt.Sprintf("NA,%s,%d,0\n", day, n)
 	}
 	importOrders(t, l.s, file, Source{})
-	wantImported(t, importOrders(t, l.s, file+"bob,"+day+",1,1\n", Source{Exports: ExportsComplete}), 1, 0, 330)
+	wantImported(t, importOrders(t, l.s, file+"bob,"+day+",1,1\n",
+		Source{Exports: ExportsComplete}), 1, 0, 330)
 }
 
 func TestLinesBeyondTheSortBuffer(t *testing.T) {

@@ -115,7 +115,9 @@ func (m *shopModel) step() {
 	}
 }
 
-func (m *shopModel) note(text string, args ...any) { m.log = append(m.log, fmt.Sprintf(text, args...)) }
+func (m *shopModel) note(text string, args ...any) {
+	m.log = append(m.log, fmt.Sprintf(text, args...))
+}
 
 func (m *shopModel) hasOutcomes() bool { return m.kind == "keys" || m.kind == "days" }
 
@@ -130,7 +132,8 @@ func (m *shopModel) trade() {
 			m.numbers[till]++
 			order := saleLine{till: till, order: m.numbers[till],
 				at: m.start.AddDate(0, 0, m.day).Add(time.Duration(60*hour+20*till) * time.Minute)}
-			if name := fmt.Sprint("c", m.chance.IntN(25)); hour%8 != 0 && m.chance.IntN(4) > 0 && !m.erased[name] {
+			if name := fmt.Sprint("c", m.chance.IntN(25)); hour%8 != 0 && m.chance.IntN(4) > 0 &&
+				!m.erased[name] {
 				order.customer = name
 			}
 			lines := 1
@@ -161,7 +164,8 @@ func (m *shopModel) newLine(order saleLine, item int) saleLine {
 func (m *shopModel) post(line saleLine) {
 	line.at = line.at.Add(time.Duration(m.chance.IntN(5)) * time.Minute)
 	src := Source{Name: "http", System: fmt.Sprint("till ", line.till)}
-	_, err := m.named("t").Append(m.t.Context(), strings.NewReader(m.text([]saleLine{line})), src, "")
+	_, err := m.named("t").Append(m.t.Context(), strings.NewReader(m.text([]saleLine{line})), src,
+		"")
 	m.ok(err)
 	list := m.named("t").List()
 	id := list[slices.IndexFunc(list, func(i Import) bool { return i.File == "http" })].ID
@@ -174,8 +178,11 @@ func (m *shopModel) change() {
 	i := m.chance.IntN(len(m.sales))
 	line := m.sales[i]
 	inOrder := func(l saleLine) bool { return l.till == line.till && l.order == line.order }
-	isPosted := func(l saleLine) bool { return inOrder(l) && m.rows[l.serial] != nil && m.rows[l.serial].posted }
-	if m.kind == "events" || line.order%9 <= 1 || m.erased[line.customer] || slices.ContainsFunc(m.sales, isPosted) {
+	isPosted := func(l saleLine) bool {
+		return inOrder(l) && m.rows[l.serial] != nil && m.rows[l.serial].posted
+	}
+	if m.kind == "events" || line.order%9 <= 1 || m.erased[line.customer] ||
+		slices.ContainsFunc(m.sales, isPosted) {
 		return
 	}
 	draw := m.chance.IntN(3)
@@ -199,7 +206,8 @@ func (m *shopModel) text(lines []saleLine) string {
 		if m.kind == "events" { // a session is one visit, whichever system saw it
 			number = 2*l.order + l.till
 		}
-		text += fmt.Sprintf("A%d,%s,%s,%d,%d,%d,%v\n", number, l.at.Format(time.RFC3339), l.customer,
+		text += fmt.Sprintf("A%d,%s,%s,%d,%d,%d,%v\n", number, l.at.Format(time.RFC3339),
+			l.customer,
 			l.item, l.quantity, l.serial, l.returned)
 	}
 	return text
@@ -346,13 +354,17 @@ func (m *shopModel) deleteImport() {
 	m.ok(err)
 	m.files = [2][]string{}
 	maps.DeleteFunc(m.rows, func(_ int, row *modelRow) bool {
-		row.imports = slices.DeleteFunc(row.imports, func(id string) bool { return id == list[k].ID })
+		row.imports = slices.DeleteFunc(row.imports, func(id string) bool {
+			return id == list[k].ID
+		})
 		return len(row.imports) == 0
 	})
 	// A posted line is loose again once no file has it.
 	for _, row := range m.rows {
 		at := slices.IndexFunc(list, func(i Import) bool { return i.File == "http" })
-		row.posted = at >= 0 && !slices.ContainsFunc(row.imports, func(id string) bool { return id != list[at].ID })
+		row.posted = at >= 0 && !slices.ContainsFunc(row.imports, func(id string) bool {
+			return id != list[at].ID
+		})
 	}
 }
 
@@ -371,7 +383,8 @@ func (m *shopModel) move() {
 	after := m.named("t").List()
 	for _, row := range m.rows {
 		for k, id := range row.imports {
-			row.imports[k] = after[slices.IndexFunc(before, func(i Import) bool { return i.ID == id })].ID
+			row.imports[k] = after[slices.IndexFunc(before,
+				func(i Import) bool { return i.ID == id })].ID
 		}
 	}
 }
@@ -406,7 +419,9 @@ func (m *shopModel) compare() {
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
 		only := func(a, b []string) []string {
-			return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
+			return slices.DeleteFunc(slices.Clone(a), func(s string) bool {
+				return slices.Contains(b, s)
+			})
 		}
 		m.t.Fatalf("%s\n%d rows, want %d\nonly in the table: %q\nonly in the model: %q",
 			strings.Join(m.log, "\n"), len(got), len(want), only(got, want), only(want, got))

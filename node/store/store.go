@@ -82,7 +82,7 @@ func (s *Store) Changes() <-chan struct{} { return s.table.Changes() }
 // List returns all imports, oldest first.
 func (s *Store) List() []Import { return s.table.List() }
 
-// Delete destroys an import: its rows, its record and their encryption keys. Afterwards, the
-// remaining keys cannot decrypt its rows in any copy of the store's file. Models that were trained
-// on the rows do not change.
+// Delete destroys an import: its record, and the rows that no other import contained. Afterwards,
+// the remaining keys cannot decrypt those rows in any copy of the store's file. Models that were
+// trained on the rows do not change.
 func (s *Store) Delete(id string) (Import, error) { return s.table.Delete(id) }

@@ -305,7 +305,8 @@ func TestTextLabelsAreShownReplacedBackedUpErasedAndExpired(t *testing.T) {
 	s, err := f.SetSchema("a", schema)
 	f.ok(err)
 	// The second file corrects a reply with another of the same length.
-	for _, rows := range []string{"1,5,Tea?,Green\n2,6,Cake?,No\n", "1,5,Tea?,Black\n2,6,Cake?,No\n"} {
+	for _, rows := range []string{"1,5,Tea?,Green\n2,6,Cake?,No\n",
+		"1,5,Tea?,Black\n2,6,Cake?,No\n"} {
 		_, err := s.Import(t.Context(), strings.NewReader("id,who,x,y\n"+rows),
 			Source{Name: "rows.csv", Part: Train})
 		f.ok(err)

@@ -135,14 +135,16 @@ func TestKeyedTableIsAMap(t *testing.T) {
 			must(t, err)
 			for _, ids := range from {
 				for k, id := range ids {
-					ids[k] = restored[slices.IndexFunc(list, func(i Import) bool { return i.ID == id })].ID
+					ids[k] = restored[slices.IndexFunc(list,
+						func(i Import) bool { return i.ID == id })].ID
 				}
 			}
 		case draw < 4 && len(s.List()) > 0:
 			gone, err := s.Delete(s.List()[chance.IntN(len(s.List()))].ID)
 			must(t, err)
 			for n := range want {
-				if from[n] = slices.DeleteFunc(from[n], func(id string) bool { return id == gone.ID }); len(from[n]) == 0 {
+				if from[n] = slices.DeleteFunc(from[n],
+					func(id string) bool { return id == gone.ID }); len(from[n]) == 0 {
 					delete(want, n)
 				}
 			}

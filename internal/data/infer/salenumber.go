@@ -96,7 +96,9 @@ func (p *profile) mayBeSaleNumber() bool {
 	case what == "":
 		return true
 	case what == coltype.Phones, what == coltype.Cards:
-		return shareOf(values, func(v string) bool { return strings.Trim(v, "0123456789-") == "" }) > .9
+		return shareOf(values, func(v string) bool {
+			return strings.Trim(v, "0123456789-") == ""
+		}) > .9
 	}
 	return false
 }

@@ -44,7 +44,8 @@ func TestAChunkOfVersion6IsReadAndKept(t *testing.T) {
 		writeNumbers(&w, nil)
 		w.Uint(77)
 		w.Int(9)
-		for _, list := range [][]float64{make([]float64, len(identity)), {1, 2}, nil, {.1}, nil, nil} {
+		for _, list := range [][]float64{make([]float64, len(identity)), {1, 2}, nil, {.1}, nil,
+			nil} {
 			writeNumbers(&w, list)
 		}
 		var again []byte

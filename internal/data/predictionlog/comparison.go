@@ -28,12 +28,14 @@ func newComparison(table, release *schemas.Schema) *comparison {
 	}
 	for i := 0; release != nil && i < len(release.Columns); i++ {
 		c := &release.Columns[i]
-		if Keeps(c) && c.Name != release.Label && !isIdentity(c) && schemas.ColumnIndex(s, c.Name) < 0 {
+		if Keeps(c) && c.Name != release.Label && !isIdentity(c) &&
+			schemas.ColumnIndex(s, c.Name) < 0 {
 			s.Columns = append(s.Columns, *c)
 		}
 	}
 	c := &comparison{Layout: records.NewLayout(s), schema: s, places: schemas.Places(s),
-		fromTable: schemas.NewTerms(table, s), blank: schemas.NewTerms(&schemas.Schema{}, s).Convert(nil)}
+		fromTable: schemas.NewTerms(table, s),
+		blank:     schemas.NewTerms(&schemas.Schema{}, s).Convert(nil)}
 	if release != nil {
 		c.fromRelease = schemas.NewTerms(release, s)
 	}

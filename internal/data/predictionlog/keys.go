@@ -84,7 +84,8 @@ func (f *Filing) LineKey(record Key, row schemas.Row, n int) Key {
 	for _, k := range f.owners {
 		c := &f.table.Columns[k]
 		if at, _ := f.table.Place(c.Name); !math.IsNaN(row[at]) {
-			b = binary.BigEndian.AppendUint64(b, math.Float64bits(records.CustomerValue(c, row[at])))
+			b = binary.BigEndian.AppendUint64(b,
+				math.Float64bits(records.CustomerValue(c, row[at])))
 		}
 	}
 	sum := sha256.Sum256(b)

@@ -30,7 +30,8 @@ type Matcher struct {
 
 // NewMatcher returns a Matcher for the rows of a table.
 func NewMatcher(table *schemas.Schema, sources bool) *Matcher {
-	return &Matcher{Filing: NewFiling(table), Sources: sources, releases: map[string]*schemas.Schema{},
+	return &Matcher{Filing: NewFiling(table), Sources: sources,
+		releases:    map[string]*schemas.Schema{},
 		comparisons: map[*schemas.Schema]*comparison{}}
 }
 
@@ -82,7 +83,9 @@ func (m *Matcher) Match(requests []Request, stored []records.Line) []Partner {
 	for n := range asked {
 		asked[n] = n
 	}
-	slices.SortStableFunc(asked, func(a, b int) int { return cmp.Compare(requests[a].at, requests[b].at) })
+	slices.SortStableFunc(asked, func(a, b int) int {
+		return cmp.Compare(requests[a].at, requests[b].at)
+	})
 	for _, p := range m.byDay(requests, asked, stored) {
 		p.partners = partners
 		p.run()
@@ -134,7 +137,8 @@ type pairing struct {
 	asked    []int // the record's requests, oldest first
 	lines    []int // the record's stored lines
 
-	first     map[int]int                           // by stored line, its request with the role First
+	// By stored line, its request with the role First.
+	first     map[int]int
 	converted map[*comparison]map[int]*records.Line // see lineIn
 	byTime    map[float64][]int                     // the stored lines that have a time of day
 }
@@ -237,7 +241,8 @@ func (p *pairing) pairAsImports(c *comparison, asked, free []int) {
 		incoming = append(incoming, p.requests[n].line)
 	}
 	for k, partner := range c.Pair(p.Kind, stored, incoming) {
-		if partner != records.Unpaired && (p.Kind == records.Day || p.mayBe(asked[k], free[partner])) {
+		if partner != records.Unpaired &&
+			(p.Kind == records.Day || p.mayBe(asked[k], free[partner])) {
 			p.take(asked[k], free[partner])
 		}
 	}

@@ -150,7 +150,8 @@ func (p *pairing) pairByOtherInputs(c *comparison, asked, free []int) {
 	var common []int // the inputs that all requests have
 	for k := range c.schema.Columns {
 		lacks := func(n int) bool { return c.valuesOf(p.requests[n].line.Row, k) == nil }
-		if column := &c.schema.Columns[k]; column.Feature() && column.Part == "" && !isIdentity(column) &&
+		if column := &c.schema.Columns[k]; column.Feature() && column.Part == "" &&
+			!isIdentity(column) &&
 			!slices.ContainsFunc(asked, lacks) {
 			common = append(common, k)
 		}
@@ -166,7 +167,8 @@ func (p *pairing) pairByOtherInputs(c *comparison, asked, free []int) {
 		for _, hash := range c.hashesWithoutOne(seed, p.lineIn(c, i).Row, common) {
 			some := waiting[hash]
 			k := slices.IndexFunc(some[:min(len(some), maxCandidates)], func(n int) bool {
-				return p.partners[n].Role == Unpaired && c.differInOne(p.lineIn(c, i), &p.requests[n].line)
+				return p.partners[n].Role == Unpaired &&
+					c.differInOne(p.lineIn(c, i), &p.requests[n].line)
 			})
 			if k >= 0 {
 				p.take(some[k], i)
@@ -196,7 +198,8 @@ func (c *comparison) hashesWithoutOne(seed maphash.Seed, row schemas.Row, column
 }
 
 func (c *comparison) differInOne(stored, request *records.Line) bool {
-	if c.Differences(stored, request) != (records.Signs{}) || c.otherEntity(stored.Row, request.Row) {
+	if c.Differences(stored, request) != (records.Signs{}) ||
+		c.otherEntity(stored.Row, request.Row) {
 		return false
 	}
 	equal, compared := c.Agreement(stored, request)

@@ -59,8 +59,10 @@ func TestMatch(t *testing.T) {
 			"60 1 2 20 1,60 1 1 10 1", "F1 F0"},
 		"most inputs changed": {"group", false, "60 1 1 10 1 0,60 1 2 20 1 0",
 			"60 1 2 0 9,60 1 1 0 9", "F1 F0"},
-		"equal lines":           {"group", false, "60 1 1 10 1 0,60 1 1 10 1 0", "60 1 1 10 1,60 1 1 10 1", "F0 F1"},
-		"a line left the order": {"group", false, "60 1 1 10 1 0,60 1 2 20 1 0", "60 1 2 20 1", "S0 F0"},
+		"equal lines": {"group", false, "60 1 1 10 1 0,60 1 1 10 1 0",
+			"60 1 1 10 1,60 1 1 10 1", "F0 F1"},
+		"a line left the order": {"group", false, "60 1 1 10 1 0,60 1 2 20 1 0", "60 1 2 20 1",
+			"S0 F0"},
 		"predicted again after the change": {"group", false, "60 1 1 10 9 5,60 1 1 10 1 0",
 			"60 1 1 10 9", "R0 F0"},
 		"one request per line": {"group", false, "60 1 1 10 1 0,60 1 2 10 1 5",
@@ -70,27 +72,35 @@ func TestMatch(t *testing.T) {
 		"no time":                       {"group", false, "- 1 1 10 1 0", "1500 1 1 10 9", "F0"},
 		"no time, numbers start daily": {"group", false, "- 1 1 10 1 1500",
 			"60 1 1 10 1,1500 1 1 10 9", "F1"},
-		"no time, undecidable": {"group", false, "- 1 1 10 1 9000", "60 1 1 10 1,1500 1 1 10 1", "-"},
-		"two tills":            {"key", true, "600 - 1 10 1 0,60 - 1 10 1 0", "60 - 1 10 9,600 - 1 10 9", "F1 F0"},
-		"only the other till":  {"key", true, "60 - 1 10 1 0", "600 - 1 10 1", "-"},
-		"one till":             {"key", false, "60 1 1 10 1 0", "600 2 2 20 2", "F0"},
+		"no time, undecidable": {"group", false, "- 1 1 10 1 9000", "60 1 1 10 1,1500 1 1 10 1",
+			"-"},
+		"two tills": {"key", true, "600 - 1 10 1 0,60 - 1 10 1 0",
+			"60 - 1 10 9,600 - 1 10 9", "F1 F0"},
+		"only the other till": {"key", true, "60 - 1 10 1 0", "600 - 1 10 1", "-"},
+		"one till":            {"key", false, "60 1 1 10 1 0", "600 2 2 20 2", "F0"},
 		"a clock that is off": {"none", false, "65 1 1 10 1 0,200 1 1 10 1 0",
 			"60 1 1 10 1,180 1 1 10 1", "F0 -"},
-		"an equal sale a little earlier": {"none", false, "65 1 1 10 1 0", "60 1 1 10 1,65 1 1 10 9", "F1"},
+		"an equal sale a little earlier": {"none", false, "65 1 1 10 1 0",
+			"60 1 1 10 1,65 1 1 10 9", "F1"},
 		"equal lines predicted again": {"group", false,
-			"60 1 1 10 1 0,60 1 1 10 1 0,60 1 1 10 9 5,60 1 1 10 9 5", "60 1 1 10 9,60 1 1 10 9", "F0 F1 R0 R1"},
-		"a clamped price": {"none", false, "0 1 1 50 1 0", "0 1 1 20 1,0 1 1 95 9,0 1 1 95 1", "F2"},
+			"60 1 1 10 1 0,60 1 1 10 1 0,60 1 1 10 9 5,60 1 1 10 9 5", "60 1 1 10 9,60 1 1 10 9",
+			"F0 F1 R0 R1"},
+		"a clamped price": {"none", false, "0 1 1 50 1 0", "0 1 1 20 1,0 1 1 95 9,0 1 1 95 1",
+			"F2"},
 		"dates, one input changed": {"none", false, "0 - 1 10 1 0,0 - 2 20 1 0,0 - 3 30 1 0",
 			"0 - 2 20 9,0 - 3 31 9,0 - 1 10 1,0 - 4 40 1", "F2 F0 -"},
 		"every sale was predicted": {"none", false, "0 - 1 10 1 0,0 - 2 20 1 0,0 - 3 30 1 0",
 			"0 - 3 0 9,0 - 2 0 9,0 - 1 10 1", "F2 F1 F0"},
 		"nothing in common": {"none", false, "0 - 1 10 1 0", "0 - 2 20 2", "-"},
 		"a customer's lines predicted again": {"none", false,
-			"60 1 1 10 1 0,60 1 2 20 1 0,60 1 1 10 9 5,60 1 2 20 9 5", "60 1 1 10 9,60 1 2 20 9", "F0 F1 R0 R1"},
+			"60 1 1 10 1 0,60 1 2 20 1 0,60 1 1 10 9 5,60 1 2 20 9 5", "60 1 1 10 9,60 1 2 20 9",
+			"F0 F1 R0 R1"},
 		"an export with only dates": {"none", false, "600 1 1 10 1 0", "0 1 1 10 1", "F0"},
 		"another customer":          {"none", false, "60 1 1 10 1 0", "60 2 1 10 1", "-"},
-		"a sale predicted again":    {"none", false, "60 1 1 10 1 0,60 1 1 10 9 5", "60 1 1 10 9", "F0 R0"},
-		"an abandoned checkout":     {"none", false, "0 - 1 10 2 0,0 - 1 10 1 5", "0 - 1 10 1", "- F0"},
+		"a sale predicted again": {"none", false, "60 1 1 10 1 0,60 1 1 10 9 5", "60 1 1 10 9",
+			"F0 R0"},
+		"an abandoned checkout": {"none", false, "0 - 1 10 2 0,0 - 1 10 1 5", "0 - 1 10 1",
+			"- F0"},
 	} {
 		table := salesSchema(t, c.role, 99)
 		release := salesSchema(t, c.role, 50).WithoutKeys()
@@ -124,7 +134,8 @@ func TestEqualLinesCountWithinAFile(t *testing.T) {
 	for _, role := range []string{"group", "none"} {
 		s := salesSchema(t, role, 99)
 		keyOf := func(seen EqualLines, text string) Key {
-			b := Batch{Schema: s, Table: s, Rows: []schemas.Row{sale(s, text)}, Entries: []Entry{{}}}
+			b := Batch{Schema: s, Table: s, Rows: []schemas.Row{sale(s, text)},
+				Entries: []Entry{{}}}
 			b.SetKeys(seen, 0)
 			return b.Entries[0].Key
 		}

@@ -66,7 +66,8 @@ func NewSearch(l Log, m *Matcher) *Search {
 
 func newSearch(l Log, m *Matcher, logged map[Key]bool, least Role) *Search {
 	return &Search{log: l, matcher: m, logged: logged, rows: map[Key][]records.Line{},
-		found: map[Key]bool{}, least: least, hit: map[Key]bool{}, first: math.Inf(1), last: math.Inf(-1)}
+		found: map[Key]bool{}, least: least, hit: map[Key]bool{}, first: math.Inf(1),
+		last: math.Inf(-1)}
 }
 
 // InSameRecords starts a search of the other lines of the records that s has met. It finds only the
@@ -90,7 +91,8 @@ func (s *Search) Add(row schemas.Row, aliases records.Aliases) {
 		s.found[record] = true
 	default:
 		s.noteHit(record, row)
-		s.rows[record] = append(s.rows[record], records.Line{Row: slices.Clone(row), Aliases: aliases})
+		s.rows[record] = append(s.rows[record],
+			records.Line{Row: slices.Clone(row), Aliases: aliases})
 		if s.values += len(row); s.values > MaxMatchedValues {
 			s.match()
 		}

@@ -109,7 +109,8 @@ func TestLineWithoutItsFirstLineIsOmitted(t *testing.T) {
 		"a,2,red,8,2026-03-02,bob,true\n"
 	how := readers.CSV{Filter: &readers.Filter{Column: "shop", Values: []string{"a"}}}
 	for _, file := range []string{file, asJSONLines(file)} {
-		if got, err := omittedIn(s, file, how); err != nil || !slices.Equal(got, []string{"bad 7"}) {
+		if got, err := omittedIn(s, file, how); err != nil ||
+			!slices.Equal(got, []string{"bad 7"}) {
 			t.Errorf("got %q, %v in\n%s", got, err, file)
 		}
 	}

@@ -36,7 +36,8 @@ type column struct {
 func (l *Layout) assignRoles() {
 	places := schemas.Places(l.schema)
 	for i := range l.schema.Columns {
-		c := column{Column: &l.schema.Columns[i], from: places[i], to: places[i+1], end: places[i+1]}
+		c := column{Column: &l.schema.Columns[i], from: places[i], to: places[i+1],
+			end: places[i+1]}
 		c.role = l.roleOf(c.Column)
 		if c.Kind == schemas.Key {
 			c.end = c.from + schemas.Length(&schemas.Column{Kind: schemas.Key})
@@ -67,7 +68,8 @@ func (l *Layout) roleOf(c *schemas.Column) role {
 		return identity
 	case c.Name == s.Label && c.Kind == schemas.ID:
 		return item
-	case totals && len(s.History.By) > 0 && slices.Contains(strings.Split(s.History.By[0], "+"), c.Name):
+	case totals && len(s.History.By) > 0 &&
+		slices.Contains(strings.Split(s.History.By[0], "+"), c.Name):
 		return item
 	case c.Group, schemas.IsOnlyKey(c):
 		return identity

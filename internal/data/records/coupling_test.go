@@ -12,10 +12,11 @@ func TestOrdersCoupleTheirLines(t *testing.T) {
 		columns []schemas.Column
 		want    bool
 	}{
-		"order number":    {[]schemas.Column{{Group: true}}, true},
-		"with a line id":  {[]schemas.Column{{Group: true, Key: true}, {Key: true}}, false},
-		"customer groups": {[]schemas.Column{{Group: true, Owner: true}, {Kind: schemas.Time}}, false},
-		"only a time":     {[]schemas.Column{{Kind: schemas.Time}}, false},
+		"order number":   {[]schemas.Column{{Group: true}}, true},
+		"with a line id": {[]schemas.Column{{Group: true, Key: true}, {Key: true}}, false},
+		"customer groups": {[]schemas.Column{{Group: true, Owner: true}, {Kind: schemas.Time}},
+			false},
+		"only a time": {[]schemas.Column{{Kind: schemas.Time}}, false},
 	} {
 		for _, replaceGroups := range []bool{false, true} {
 			s := &schemas.Schema{Columns: c.columns, ReplaceGroups: replaceGroups}

@@ -20,7 +20,8 @@ const Unpaired = -1
 // their item. Without an item column, they need the same time and at least half of their inputs.
 func (l *Layout) Pair(kind Kind, stored, incoming []Line) []int {
 	p := &pairing{Layout: l, stored: stored, incoming: incoming, taken: make([]bool, len(stored)),
-		partners: slices.Repeat([]int{Unpaired}, len(incoming)), left: min(len(stored), len(incoming))}
+		partners: slices.Repeat([]int{Unpaired}, len(incoming)),
+		left:     min(len(stored), len(incoming))}
 	p.pairSales()
 	switch {
 	case kind == Order && l.hasItem:
@@ -137,7 +138,9 @@ func (p *pairing) pairEqual(by []*column, wantStored, wantIncoming func(*Line) b
 		hash := hashOf(by, line)
 		group := groups[hash]
 		at := timeOf(line)
-		from := sort.Search(len(group), func(k int) bool { return timeOf(&p.stored[group[k]]) >= at-Slack })
+		from := sort.Search(len(group), func(k int) bool {
+			return timeOf(&p.stored[group[k]]) >= at-Slack
+		})
 		for k := from; k < min(len(group), from+maxCandidates); k++ {
 			candidate := &p.stored[group[k]]
 			if timeOf(candidate) > at+Slack {

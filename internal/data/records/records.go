@@ -62,7 +62,8 @@ func KindOf(s *schemas.Schema) Kind {
 
 func kindWithoutID(s *schemas.Schema) Kind {
 	switch {
-	case slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time }):
+	case slices.ContainsFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time }):
 		return Day
 	case s.Image != nil:
 		return Image

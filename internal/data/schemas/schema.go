@@ -298,8 +298,9 @@ func (s *Schema) Validate() error {
 		return setting.At("splitBy", fmt.Errorf("schema %s: %w", s.Name, err))
 	}
 	if s.LogPredictions && !HasRecords(s) {
-		return fmt.Errorf("schema %s: logPredictions requires a key, an order number or a time, to pair "+
-			"a prediction with its outcome; add such a column, or remove logPredictions", s.Name)
+		return fmt.Errorf("schema %s: logPredictions requires a key, an order number or a time, "+
+			"to pair a prediction with its outcome; add such a column, or remove logPredictions",
+			s.Name)
 	}
 	if err := s.checkNoCustomers(); err != nil {
 		return setting.At("noCustomers", fmt.Errorf("schema %s: %w", s.Name, err))

@@ -116,7 +116,9 @@ func TestKnownSteps(t *testing.T) {
 }
 
 func TestQuietShopFollowsTheWholeFile(t *testing.T) {
-	busy := func(from, to int) []string { return daily(from, to, "T09:10:00Z,b,1", "T18:10:30Z,b,2") }
+	busy := func(from, to int) []string {
+		return daily(from, to, "T09:10:00Z,b,1", "T18:10:30Z,b,2")
+	}
 	noon := daily(28, 29, "T12:00:00Z,b,1")
 	kiosk := []string{date(0) + "T09:30:00Z,a,1", date(7) + "T09:30:00Z,a,1",
 		date(14) + "T09:30:00Z,a,1", date(25) + "T10:00:00Z,a,5"}
@@ -186,8 +188,10 @@ func TestLongClosureYieldsNoExamples(t *testing.T) {
 		}
 		table := OfShop(job, later, days.Spans(), own)
 		got := len(NewRecipe(job).Examples(table))
-		if got != want || table.Census().Totals != want || table.Date(table.End()) != date(30+closed) {
-			t.Errorf("closed for %d days: %d examples, want %d; %+v", closed, got, want, table.Census())
+		if got != want || table.Census().Totals != want ||
+			table.Date(table.End()) != date(30+closed) {
+			t.Errorf("closed for %d days: %d examples, want %d; %+v", closed, got, want,
+				table.Census())
 		}
 	}
 }

@@ -177,16 +177,16 @@ func checkHistory(p fedavg.Privacy, h *schemas.History) error {
 // does not protect them together. A window would divide them among days. See
 // schemas.CouplesGroups.
 func CheckInherited(p fedavg.Privacy, coupled bool) error {
-	const cause = "the rows of a group depend on each other, because the table inherits values or " +
-		"has order numbers but no key"
+	const cause = "the rows of a group depend on each other, because the table inherits values " +
+		"or has order numbers but no key"
 	switch {
 	case !coupled || !p.Protects():
 	case p.User == "":
-		return setting.Errorf("privacy", ": %s; set user to the owner column, or import the rows into "+
-			"a table with a key and without inherit", cause)
+		return setting.Errorf("privacy", ": %s; set user to the owner column, or import the rows "+
+			"into a table with a key and without inherit", cause)
 	case p.Window > 0:
-		return setting.Errorf("window", " cannot be used: %s, and they may arrive on different days; "+
-			"remove window", cause)
+		return setting.Errorf("window", " cannot be used: %s, and they may arrive on different "+
+			"days; remove window", cause)
 	}
 	return nil
 }

@@ -26,8 +26,8 @@ func GapOf(name string) Gap {
 		audit.GapCollisions: {"an owner column cannot distinguish all customers",
 			"drop the table, remove min and max from that column, and import the files again"},
 		audit.GapRows: {"some rows were stored without their customer id",
-			"import the export again with its owner column, or delete the import that predates that " +
-				"column with choir data delete ID"},
+			"import the export again with its owner column, or delete the import that predates " +
+				"that column with choir data delete ID"},
 		audit.GapPredictions: {"stored predictions have no customer id",
 			"upgrade the node, which then finds predictions by the customer's orders"},
 		audit.GapTrainer: {"the external trainer may read its own data",

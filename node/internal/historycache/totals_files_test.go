@@ -27,9 +27,11 @@ func TestTotalsFollowTheDaysOfCombinedFiles(t *testing.T) {
 	add := func(lines ...string) (id string) {
 		t.Helper()
 		text := "at,shop,order,item,n\n2024-01-" + strings.Join(lines, "\n2024-01-")
-		done, err := table.Import(t.Context(), strings.NewReader(text), store.Source{Name: "all.csv",
-			Exports: records.Complete,
-			CSV:     readers.CSV{Filter: &readers.Filter{Column: "shop", Values: []string{"kiosk"}}}})
+		done, err := table.Import(t.Context(), strings.NewReader(text),
+			store.Source{Name: "all.csv",
+				Exports: records.Complete,
+				CSV: readers.CSV{Filter: &readers.Filter{Column: "shop",
+					Values: []string{"kiosk"}}}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -43,8 +43,8 @@ func Open(dir string, rand io.Reader) (string, error) {
 		return generate(dir, rand)
 	}
 	if len(token) < minLength {
-		return "", fmt.Errorf("the token in %s has %d characters; expected at least %d; remove the "+
-			"file to get a new token", path, len(token), minLength)
+		return "", fmt.Errorf("the token in %s has %d characters; expected at least %d; remove "+
+			"the file to get a new token", path, len(token), minLength)
 	}
 	return token, nil
 }

@@ -53,8 +53,10 @@ func TestAReplacedTokenLastsUntilTheAdoptedOneIsRevoked(t *testing.T) {
 	}
 	adopted := strings.Repeat("a", 64)
 	for _, token := range []string{adopted, adopted, ""} {
-		if err := Adopt(dir, token); err != nil || Read(dir) != adopted || Former(dir, adopted) != own {
-			t.Fatalf("after adopting %q: %q and %q, %v", token, Read(dir), Former(dir, adopted), err)
+		if err := Adopt(dir, token); err != nil || Read(dir) != adopted ||
+			Former(dir, adopted) != own {
+			t.Fatalf("after adopting %q: %q and %q, %v", token, Read(dir), Former(dir, adopted),
+				err)
 		}
 	}
 	if err := os.Remove(filepath.Join(dir, File)); err != nil {

@@ -61,7 +61,8 @@ func (j *joinedLog) samplePairs(
 				class = int(o.label)
 			}
 			if release != nil && taken[class] < limit {
-				pairs[position{o.block, o.row}] = pair{release, slices.Clone(e.Inputs), slices.Clone(e.History)}
+				pairs[position{o.block, o.row}] = pair{release, slices.Clone(e.Inputs),
+					slices.Clone(e.History)}
 				blocks = append(blocks, o.block)
 				taken[class]++
 			}

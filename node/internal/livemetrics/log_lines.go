@@ -46,7 +46,9 @@ func (j *joinedLog) joinLines(
 			}
 		}
 	})
-	maps.DeleteFunc(logged, func(_ predictionlog.Key, l *loggedRecord) bool { return l.blocks == nil })
+	maps.DeleteFunc(logged, func(_ predictionlog.Key, l *loggedRecord) bool {
+		return l.blocks == nil
+	})
 	waiting := slices.SortedFunc(maps.Keys(logged), func(a, b predictionlog.Key) int {
 		return cmp.Or(cmp.Compare(logged[a].blocks[0], logged[b].blocks[0]), cmp.Compare(a, b))
 	})

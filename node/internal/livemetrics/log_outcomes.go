@@ -24,9 +24,10 @@ type outcome struct {
 	label                 float64 // in the table's schema
 	period                int32
 	block, row            int32 // where Snapshot.ReadWithWaiting finds the row
-	repeat                bool  // an earlier prediction was for the same row, so this one does not count
-	group, cluster        int32 // see schemas.GroupCounter
-	held                  bool  // in the test split, whose results stay on the node
+	// An earlier prediction was for the same row, so this one does not count.
+	repeat         bool
+	group, cluster int32 // see schemas.GroupCounter
+	held           bool  // in the test split, whose results stay on the node
 }
 
 // joinedLog is a model's prediction log with the outcomes of one snapshot. Joining them for every

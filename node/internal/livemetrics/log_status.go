@@ -43,8 +43,8 @@ func (l *LogStatus) lines(scored, all bool) (lines []string) {
 	case l == nil:
 		return nil
 	case scored && !l.Enabled:
-		lines = append(lines, rescored+"for those, the table needs logPredictions: true, and a key, "+
-			"an order number or a time")
+		lines = append(lines, rescored+"for those, the table needs logPredictions: true, and a "+
+			"key, an order number or a time")
 	case scored && !l.InUse:
 		lines = append(lines, rescored+"too few logged predictions have a recent outcome")
 	}

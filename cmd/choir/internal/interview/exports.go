@@ -27,7 +27,8 @@ A later export may lack stored rows. What that means depends on what each export
   rows      single rows, so nothing is removed; without ids, all its rows are new
   later     decide when an import needs it
 `)
-	answer, err := v.ask(question{text: "What does each export hold?", proposal: []string{undecided},
+	answer, err := v.ask(question{text: "What does each export hold?",
+		proposal: []string{undecided},
 		words: []string{string(records.Complete), string(records.Orders), string(records.Rows),
 			undecided}})
 	switch {

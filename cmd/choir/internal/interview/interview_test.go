@@ -58,7 +58,8 @@ func TestExportsAreAskedOnlyWhereTheyMatter(t *testing.T) {
 		table        columntable.Table
 		answer, want string
 	}{
-		"answered":     {columntable.Table{Columns: dated}, "maybe\nc\n", "choir --exports complete"},
+		"answered": {columntable.Table{Columns: dated}, "maybe\nc\n",
+			"choir --exports complete"},
 		"postponed":    {columntable.Table{Columns: dated}, "\n", "choir"},
 		"input ended":  {columntable.Table{Columns: dated}, "", "choir"},
 		"events":       {columntable.Table{Columns: dated, Events: true}, "c\n", "choir"},

@@ -61,7 +61,8 @@ func TestAWaitingNodeCanBeStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		if err := OpenWhenFree(ctx, holdFor(t, time.Hour), cancel, nil); !errors.Is(err, ctx.Err()) {
+		if err := OpenWhenFree(ctx, holdFor(t, time.Hour), cancel, nil); !errors.Is(err,
+			ctx.Err()) {
 			t.Error(err)
 		}
 	})

@@ -211,8 +211,8 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	if s.LogPredictions && schemas.HasTotals(s) {
 		w.line("logPredictions: ", true, "keep forecasts on the node, to score them against the totals")
 	} else if s.LogPredictions {
-		w.line("logPredictions: ", true, "keep each row's first prediction and its inputs on the node, "+
-			"to score it against the outcome")
+		w.line("logPredictions: ", true, "keep each row's first prediction and its inputs on the "+
+			"node, to score it against the outcome")
 	}
 	if s.Image != nil {
 		w.line("image: ", s.Image, "")

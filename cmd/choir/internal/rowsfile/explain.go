@@ -97,8 +97,8 @@ func (from SchemaSource) printGaps(t *cli.Terminal, d *infer.Draft) {
 		notes = append(notes, "texts are read as "+encoderAdvice(d))
 	}
 	if !records.KindOf(s).HasID() && from.Key == nil && !schemas.IsEventLog(s) {
-		notes = append(notes, "the schema has no key or order number, so later exports are matched "+
-			"with the stored rows by their values; choose one with --key or --group")
+		notes = append(notes, "the schema has no key or order number, so later exports are "+
+			"matched with the stored rows by their values; choose one with --key or --group")
 	}
 	if ownerNames(s) == nil && from.Owner != infer.None && !s.NoCustomers &&
 		schemas.SessionColumn(s) == nil {

@@ -29,8 +29,8 @@ func keepLogSetting(
 		}
 		schema, _ = schema.Join(declared)
 	}
-	fmt.Fprintf(w, "note: the table keeps logPredictions: %v; to change that, run choir data schema "+
-		"FILE\n", logs)
+	fmt.Fprintf(w, "note: the table keeps logPredictions: %v; to change that, run choir data "+
+		"schema FILE\n", logs)
 	schema.LogPredictions = logs && canLog()
 	return schema, nil
 }
@@ -42,7 +42,8 @@ func sendSchema(
 ) error {
 	err := h.SetSchema(ctx, schema)
 	// Version 6 rejects a log without a key, and gives no reason code.
-	if err != nil && !logs && schemas.LogsWithoutKey(schema) && !errors.Is(err, schemas.ErrUnknownField) {
+	if err != nil && !logs && schemas.LogsWithoutKey(schema) &&
+		!errors.Is(err, schemas.ErrUnknownField) {
 		plain := *schema
 		plain.LogPredictions = false
 		if err = h.SetSchema(ctx, &plain); err == nil {

@@ -21,7 +21,8 @@ func (nodeWithoutLog) SetSchema(_ context.Context, s *schemas.Schema) error {
 func TestAnOlderNodeGetsADraftWithoutOptionalKeys(t *testing.T) {
 	var said strings.Builder
 	err := sendSchema(t.Context(), &said, nodeWithoutLog{}, &schemas.Schema{LogPredictions: true,
-		ReplaceGroups: true, Label: "s", Columns: []schemas.Column{{Name: "s", NoneOf: []string{"a"}}}},
+		ReplaceGroups: true, Label: "s",
+		Columns: []schemas.Column{{Name: "s", NoneOf: []string{"a"}}}},
 		false)
 	if err != nil || !strings.Contains(said.String(), "logPredictions and noneOf and replaceGroups") {
 		t.Errorf("%v, %q", err, &said)
@@ -44,7 +45,8 @@ func TestANodeOfVersion6GetsNoLogWithoutAKey(t *testing.T) {
 			Columns: []schemas.Column{{Name: "y"}, {Name: "at", Kind: schemas.Time}}}
 		err := sendSchema(t.Context(), &said, nodeOfVersion6{}, s, logs)
 		// An error must never cost a table the log that it has.
-		if (err != nil) != logs || s.LogPredictions != logs || strings.Contains(said.String(), "too old") == logs {
+		if (err != nil) != logs || s.LogPredictions != logs ||
+			strings.Contains(said.String(), "too old") == logs {
 			t.Errorf("logs %v: %v, %q", logs, err, &said)
 		}
 	}

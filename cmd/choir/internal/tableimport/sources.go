@@ -40,8 +40,8 @@ func IsConflict(err error) bool {
 func conflictHint(err error, schema *schemas.Schema) string {
 	switch {
 	case errors.Is(err, store.ErrOtherSource):
-		return "if the file is from another till or system, pass --source NAME; if it corrects whole " +
-			"days, --replace"
+		return "if the file is from another till or system, pass --source NAME; if it corrects " +
+			"whole days, --replace"
 	case errors.Is(err, store.ErrOlderFile):
 		return "import a newer export; if this file corrects whole days, pass --replace"
 	}

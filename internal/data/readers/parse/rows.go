@@ -360,7 +360,8 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 		}
 		return f.checker.Text(c, k, text, into[0])
 	})
-	if f.fields.config.Aliases != nil && f.schema.Columns[k].Owner && !math.IsNaN(row[f.places[k]]) {
+	if f.fields.config.Aliases != nil && f.schema.Columns[k].Owner &&
+		!math.IsNaN(row[f.places[k]]) {
 		if alias, ok := records.EmailAlias(text); ok {
 			f.aliases = f.aliases.With(alias)
 		}

@@ -90,7 +90,8 @@ func (w *Words) AssumeAllUsed() {
 func (w *Words) Doubt(row schemas.Row) {
 	for _, l := range w.lists {
 		for _, at := range l.places {
-			if i := row[at] - l.first; i >= 0 && int(i) < len(l.used) && l.used[int(i)] && !l.kept[int(i)] {
+			if i := row[at] - l.first; i >= 0 && int(i) < len(l.used) && l.used[int(i)] &&
+				!l.kept[int(i)] {
 				l.used[int(i)] = false
 				w.unused++
 			}

@@ -161,8 +161,10 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 			if len(b.rows) == limit {
 				return fmt.Errorf("%w: this table accepts at most %d per batch", ErrTooManyRows, limit)
 			}
-			b.rows = append(b.rows, postedRow{values: row, meta: engine.Meta{Aliases: b.src.aliases()},
-				line: line, number: len(b.rows) + 1, absent: b.growth.Absent(), timing: b.src.timing()})
+			b.rows = append(b.rows, postedRow{values: row,
+				meta: engine.Meta{Aliases: b.src.aliases()},
+				line: line, number: len(b.rows) + 1, absent: b.growth.Absent(),
+				timing: b.src.timing()})
 			return owners.Add(line, row)
 		})
 	if err == nil {
@@ -340,7 +342,9 @@ func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
 func (b *batchWriter) incoming(tx *table.Tx) (*incoming, error) {
 	s := tx.Schema()
 	in := &incoming{absent: absentSets{shape: tx.Shape(), schema: s},
-		row: func(n int) (schemas.Row, *engine.Meta, error) { return b.rows[n].values, &b.rows[n].meta, nil }}
+		row: func(n int) (schemas.Row, *engine.Meta, error) {
+			return b.rows[n].values, &b.rows[n].meta, nil
+		}}
 	layout := records.NewLayout(s)
 	histories := forget.HistoriesOf(s)
 	for _, row := range b.rows {
@@ -393,7 +397,9 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 		}
 		again := tx.NewGate(b.src.source())
 		b.rows = slices.DeleteFunc(b.rows,
-			func(row postedRow) bool { return !again.Admit(row.values, row.meta.Aliases, row.timing) })
+			func(row postedRow) bool {
+				return !again.Admit(row.values, row.meta.Aliases, row.timing)
+			})
 		b.gate.Blocked += again.Blocked
 	}
 	b.Expired = b.gate.Expired

@@ -102,5 +102,7 @@ func (b *batchWriter) lacksTimes() bool {
 		return false
 	}
 	at := schemas.EventPlaces(s).Time
-	return slices.ContainsFunc(b.rows, func(row postedRow) bool { return math.IsNaN(row.values[at]) })
+	return slices.ContainsFunc(b.rows, func(row postedRow) bool {
+		return math.IsNaN(row.values[at])
+	})
 }

@@ -33,7 +33,8 @@ func newFeedbackKeys(tx *table.Tx, now int64) *feedbackKeys {
 	if tx.Schema() == nil {
 		return &feedbackKeys{}
 	}
-	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()), layout: records.NewLayout(tx.Schema()),
+	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()),
+		layout: records.NewLayout(tx.Schema()),
 		labels: map[keyindex.Key]schemas.Row{}, report: engine.NewLabelReport(tx.Schema()), now: now}
 }
 
@@ -184,7 +185,8 @@ func (f *feedbackKeys) findRow(outcome *records.Line, known []feedbackRow) (rowR
 	// The same sale is looked for among all lines before any similar one is taken.
 	for _, kind := range []records.Kind{records.None, f.layout.KindOf(outcome.Row)} {
 		for rank := range lines {
-			if i := f.layout.Pair(kind, lines[rank], []records.Line{*outcome})[0]; i != records.Unpaired {
+			i := f.layout.Pair(kind, lines[rank], []records.Line{*outcome})[0]
+			if i != records.Unpaired {
 				return refs[rank][i], true, nil
 			}
 		}

@@ -68,7 +68,8 @@ func (im *Importer) beginImport(src *Source) (*fileWriter, error) {
 		return nil, err
 	}
 	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, part: engine.OnlyPart(shares),
-		origin: engine.NewOrigin(src.source()), baseSchema: tx.Schema(), growth: growth.New(tx.Schema())}
+		origin: engine.NewOrigin(src.source()), baseSchema: tx.Schema(),
+		growth: growth.New(tx.Schema())}
 	s := f.growth.Schema()
 	tx.UseSchema(s)
 	f.gate = tx.NewGate(src.source())
@@ -244,13 +245,16 @@ func (f *fileWriter) storeFresh(ctx context.Context, p *planner) (*engine.Import
 	// would leave.
 	defer f.tx.DropImport(staged.ID)
 	to := f.file.newCopy()
-	return to.Import, p.appendFresh(ctx, to, func(_ int, m *engine.Meta) engine.Part { return m.Part })
+	return to.Import, p.appendFresh(ctx, to, func(_ int, m *engine.Meta) engine.Part {
+		return m.Part
+	})
 }
 
 // addToEarlier adds rows to the earlier import of the same file, in the splits that they had there.
 // Rows that were lost to damage also get their first arrival again, and no second privacy budget.
 func (f *fileWriter) addToEarlier(ctx context.Context, p *planner) (*engine.ImportRecord, error) {
-	if p.fresh+p.replacements+len(p.removed) == 0 && !p.adopted && !f.src.hasNewSettings(p.earlier) {
+	if p.fresh+p.replacements+len(p.removed) == 0 && !p.adopted &&
+		!f.src.hasNewSettings(p.earlier) {
 		return nil, nil
 	}
 	to := f.tx.AppendTo(p.earlier.ID)
@@ -267,7 +271,9 @@ func (f *fileWriter) addToEarlier(ctx context.Context, p *planner) (*engine.Impo
 	r.Lost = 0
 	to.Report = f.file.to.Report
 	number := f.file.numbers()
-	return r, p.appendFresh(ctx, to, func(n int, _ *engine.Meta) engine.Part { return r.PartOf(number(n)) })
+	return r, p.appendFresh(ctx, to, func(n int, _ *engine.Meta) engine.Part {
+		return r.PartOf(number(n))
+	})
 }
 
 // save records the import in the table's log, and commits. r may be nil.

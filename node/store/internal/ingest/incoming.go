@@ -168,12 +168,14 @@ func (f *fileWriter) addWitness(row schemas.Row, blocked bool) error {
 		return nil
 	}
 	if f.in.witnesses == nil {
-		f.in.witnesses = &stagedRows{tx: f.tx, to: f.tx.NewImport(f.src.Name, engine.DefaultShares())}
+		f.in.witnesses = &stagedRows{tx: f.tx,
+			to: f.tx.NewImport(f.src.Name, engine.DefaultShares())}
 	}
 	if blocked {
 		f.in.blocked.add(f.in.witnesses.rows)
 	}
-	return f.in.witnesses.addUnchecked(row, engine.Meta{Part: engine.Held, Aliases: f.src.aliases()})
+	return f.in.witnesses.addUnchecked(row,
+		engine.Meta{Part: engine.Held, Aliases: f.src.aliases()})
 }
 
 // withoutNewWords prepares a witness, which must not extend the schema's lists. A value that the

@@ -47,12 +47,14 @@ func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 	hasher := newRowHasher(tx.Schema(), func(*schemas.Column) bool { return true })
 	survivors := map[overlap.Hash]int{}
 	isOfBatch := func(at int64) bool { return at == b.firstStored || at == b.firstStored-1 }
-	err := tx.EachRow(ctx, tx.Base().BlocksOf(own.ID), func(_ *engine.Block, rows *engine.Rows, i int) error {
-		if m := &rows.Meta[i]; isOfBatch(m.Arrived) || isOfBatch(m.FirstSeen) { // maturing moves m.Arrived
-			survivors[hasher.hash(rows.Row(i))]++
-		}
-		return nil
-	})
+	err := tx.EachRow(ctx, tx.Base().BlocksOf(own.ID),
+		func(_ *engine.Block, rows *engine.Rows, i int) error {
+			// Maturing moves m.Arrived.
+			if m := &rows.Meta[i]; isOfBatch(m.Arrived) || isOfBatch(m.FirstSeen) {
+				survivors[hasher.hash(rows.Row(i))]++
+			}
+			return nil
+		})
 	if err != nil {
 		return err
 	}

@@ -119,15 +119,18 @@ func (m *matches) close() {
 // newPlanner returns a planner for rows in the transaction's schema. `absent` lists the columns
 // that all rows lack. The caller must close the planner.
 func newPlanner(
-	ctx context.Context, tx *table.Tx, src *Source, in *incoming, gate *forget.Gate, absent []string,
+	ctx context.Context, tx *table.Tx, src *Source, in *incoming, gate *forget.Gate,
+	absent []string,
 ) (_ *planner, err error) {
 	s := tx.Schema()
 	p := &planner{tx: tx, src: src, in: in, gate: gate, layout: records.NewLayout(s),
-		source: src.source(), events: schemas.IsEventLog(s), onlyAdds: src.batch || schemas.IsEventLog(s),
+		source: src.source(), events: schemas.IsEventLog(s),
+		onlyAdds:    src.batch || schemas.IsEventLog(s),
 		corrections: newCorrections(tx), absent: absent, now: tx.Now().Unix(),
 		allValues: newRowHasher(s, func(*schemas.Column) bool { return true }),
 		hasher:    newRowHasher(s, func(c *schemas.Column) bool { return !isAmong(absent, c) })}
-	if k := schemas.GroupIndex(s); k >= 0 && !s.Keyed() && slices.Contains(absent, s.Columns[k].Name) {
+	if k := schemas.GroupIndex(s); k >= 0 && !s.Keyed() &&
+		slices.Contains(absent, s.Columns[k].Name) {
 		p.layout = p.layout.UpTo(records.Day)
 	}
 	if p.sources, err = table.ReadSources(tx.Value); err != nil {
@@ -194,7 +197,8 @@ func (p *planner) match(ctx context.Context, rowsAreNew bool) error {
 	blocks, err := first.run(ctx, nil)
 	for level := first.level - 1; level >= unidentified && err == nil && !p.src.batch; level-- {
 		if len(blocks[level]) > 0 {
-			_, err = (&pass{planner: p, level: level, rowsAreNew: rowsAreNew}).run(ctx, blocks[level])
+			next := &pass{planner: p, level: level, rowsAreNew: rowsAreNew}
+			_, err = next.run(ctx, blocks[level])
 		}
 	}
 	return err
@@ -231,7 +235,8 @@ func levelOf(kind records.Kind, dated bool) level {
 }
 
 func (l level) kind() records.Kind {
-	return [levels]records.Kind{records.None, records.Image, records.Day, records.Order, records.Order,
+	return [levels]records.Kind{records.None, records.Image, records.Day, records.Order,
+		records.Order,
 		records.Key}[l]
 }
 

@@ -62,7 +62,8 @@ func (p *planner) applyUpdates(batch []update) error {
 		if err != nil {
 			return err
 		}
-		batch[i].line = records.Line{Row: slices.Clone(line.Row), Aliases: line.Aliases, Posted: p.src.batch}
+		batch[i].line = records.Line{Row: slices.Clone(line.Row), Aliases: line.Aliases,
+			Posted: p.src.batch}
 	}
 	slices.SortFunc(batch, func(a, b update) int { return cmp.Compare(a.ref, b.ref) })
 	var rows engine.Rows
@@ -131,7 +132,8 @@ func (p *planner) updateRow(u *update, rows *engine.Rows, own *engine.ImportReco
 	p.restamp(stored.Row, after.Row, m, reportsLabel, p.corrected.has(u.ref) && !p.events)
 	gainsKey := p.index != nil && p.layout.KindOf(stored.Row) != records.Key
 	copy(stored.Row, after.Row)
-	if gainsKey && p.source <= records.DefaultSource { // markPaired indexes the row for a named source
+	// markPaired indexes the row for a named source.
+	if gainsKey && p.source <= records.DefaultSource {
 		return true, p.index.Note(table.KeyOf(p.layout.Of(after.Row)), rows.Place(), m.FirstSeen)
 	}
 	return true, nil
@@ -341,7 +343,8 @@ func (p *planner) keepStaged(file *stagedRows) (bool, error) {
 			}
 			key, _ := table.SplitKey(r[lineRecord], r[lineOrder])
 			place, _ := file.find(l.number())
-			return add(keyindex.Entry{Key: table.IndexKey(key, p.source), Place: place, First: first})
+			return add(keyindex.Entry{Key: table.IndexKey(key, p.source), Place: place,
+				First: first})
 		})
 	})
 }
@@ -354,7 +357,8 @@ func (p *planner) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	removes := !p.onlyAdds && (p.src.Replace || p.exports == records.Complete && p.topLevel() >= byDay)
+	removes := !p.onlyAdds &&
+		(p.src.Replace || p.exports == records.Complete && p.topLevel() >= byDay)
 	if err := p.tx.NoteSource(p.source, p.src.Exports, removes); err != nil {
 		return err
 	}

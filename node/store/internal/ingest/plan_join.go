@@ -62,7 +62,8 @@ type joiner struct {
 func (s *pass) join(ctx context.Context) error {
 	j := &joiner{pass: s, lineValues: s.tx.Shape().Width() + valuesPerLine}
 	err := s.lines.Each(func(r *sorter.Record) error {
-		if len(j.run) > 0 && (r[lineRecord] != j.run[0][lineRecord] || r[lineOrder] != j.run[0][lineOrder]) {
+		if len(j.run) > 0 &&
+			(r[lineRecord] != j.run[0][lineRecord] || r[lineOrder] != j.run[0][lineOrder]) {
 			if err := j.endRun(ctx); err != nil {
 				return err
 			}
@@ -196,7 +197,8 @@ func (j *joiner) needsValues(r *record) bool {
 		return false
 	}
 	// A key is its own evidence.
-	return j.level != byKey || len(r.stored) > 1 || len(r.witnesses) > 0 || r.stored[0].is(isForeign)
+	return j.level != byKey || len(r.stored) > 1 || len(r.witnesses) > 0 ||
+		r.stored[0].is(isForeign)
 }
 
 // takesCustomer reports whether a new line of an order may have to take the order's customer.
@@ -253,12 +255,14 @@ func (j *joiner) load(l *line, block *engine.Rows) (records.Line, error) {
 		}
 	}
 	i := l.ref().index()
-	return records.Line{Row: block.Row(i), Aliases: block.Meta[i].Aliases, Posted: l.is(isPosted)}, nil
+	return records.Line{Row: block.Row(i), Aliases: block.Meta[i].Aliases,
+		Posted: l.is(isPosted)}, nil
 }
 
 func (j *joiner) tooManyChanges(r *record) error {
-	err := fmt.Errorf("%s differs from the table in %s of one order, or of one item on one day, and "+
-		"at most %d can be compared; set key: true on the columns that identify a row", j.src.Name,
+	err := fmt.Errorf("%s differs from the table in %s of one order, or of one item on one day, "+
+		"and at most %d can be compared; set key: true on the columns that identify a row",
+		j.src.Name,
 		format.Count(r.size(), "line"), maxRecordValues/j.lineValues)
 	return usererr.WithKind(err, validate.ErrRejected)
 }

@@ -110,7 +110,8 @@ func TestOverlappingExportsAreOneExport(t *testing.T) {
 	daily, once := ordersTable(t, orderKey), ordersTable(t, orderKey)
 	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0)
 	for day := 1; day < 30; day++ {
-		got := importOrders(t, daily, ordersFrom(100*day, 100*day+700), Source{Exports: records.Rows})
+		got := importOrders(t, daily, ordersFrom(100*day, 100*day+700),
+			Source{Exports: records.Rows})
 		wantImported(t, got, 100, 0, 600)
 	}
 	importOrders(t, once, ordersFrom(0, 3600), Source{})
@@ -139,7 +140,8 @@ func TestRepeatedKeyIsRefused(t *testing.T) {
 	before := ordersIn(t, s)
 	file := orderLines([]int{1, 7, 8, 7, 9, 9}, func(int) int { return 500 })
 	_, err := s.Import(t.Context(), strings.NewReader(file), Source{Name: "lines.csv"})
-	nodetest.WantError(t, err, "lines 3 and 5 have the same key (id)", "2 rows in total", "key: true")
+	nodetest.WantError(t, err, "lines 3 and 5 have the same key (id)", "2 rows in total",
+		"key: true")
 	_, other := s.Append(t.Context(), strings.NewReader(file), Source{}, "")
 	if !errors.Is(err, ErrRepeatedKey) || !errors.Is(other, ErrRepeatedKey) ||
 		!maps.Equal(ordersIn(t, s), before) {

@@ -69,7 +69,9 @@ type pass struct {
 
 // run compares the incoming rows with the given blocks, or for the first pass with all blocks that
 // may matter. It returns the blocks for later passes.
-func (s *pass) run(ctx context.Context, blocks []*engine.Block) (_ [levels][]*engine.Block, err error) {
+func (s *pass) run(
+	ctx context.Context, blocks []*engine.Block,
+) (_ [levels][]*engine.Block, err error) {
 	s.reduced = s.layout.UpTo(s.level.kind())
 	s.lines = s.byKey
 	if s.level != byKey {
@@ -138,7 +140,8 @@ func (s *pass) withBlocksOfKeys(blocks []*engine.Block) ([]*engine.Block, error)
 		places[b.Place] = true
 	}
 	// Loose rows share the entry of the default source.
-	sources := slices.Compact(append([]records.Source{records.DefaultSource}, s.sources.Meeting(s.source)...))
+	sources := slices.Compact(append([]records.Source{records.DefaultSource},
+		s.sources.Meeting(s.source)...))
 	err := s.lines.Each(func(r *sorter.Record) error {
 		key, _ := table.SplitKey(r[lineRecord], r[lineOrder])
 		for _, source := range sources {
@@ -152,7 +155,9 @@ func (s *pass) withBlocksOfKeys(blocks []*engine.Block) ([]*engine.Block, error)
 		}
 		return nil
 	})
-	return slices.DeleteFunc(slices.Clone(all), func(b *engine.Block) bool { return !places[b.Place] }), err
+	return slices.DeleteFunc(slices.Clone(all), func(b *engine.Block) bool {
+		return !places[b.Place]
+	}), err
 }
 
 // describe returns the line of a row at this level, as if its day were the given one. ok is false
@@ -247,7 +252,8 @@ func (s *pass) addStored(ctx context.Context, blocks []*engine.Block) error {
 		if !row.Posted || !dated || s.level != datedOrder && s.level != byDay {
 			return nil
 		}
-		for _, other := range []int64{s.layout.Day(at - records.Slack), s.layout.Day(at + records.Slack)} {
+		for _, other := range []int64{s.layout.Day(at - records.Slack),
+			s.layout.Day(at + records.Slack)} {
 			if other == day-1 || other == day+1 {
 				return s.addLine(row, other, isSpared)
 			}
@@ -286,7 +292,8 @@ func (s *pass) addLine(row *storedRow, day int64, flags uint64) error {
 	}
 	// A file for one split says nothing of the others.
 	otherSplit := s.src.Part != "" && row.meta.Part != s.src.Part
-	if otherSplit || row.meta.Hidden&table.HiddenExpired != 0 || s.in.unread.mayInclude(s.layout, row.Row) {
+	if otherSplit || row.meta.Hidden&table.HiddenExpired != 0 ||
+		s.in.unread.mayInclude(s.layout, row.Row) {
 		l[lineRow] |= isSpared
 	}
 	mayBeLacked := s.missesAbsentRows() && !l.is(isLoose|isSpared) && s.inPeriod(&l)

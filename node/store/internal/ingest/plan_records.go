@@ -66,7 +66,8 @@ func (s *pass) pairUnequal(r *record, loaded loadedRows) error {
 		stored := &r.stored[partners[k]]
 		taken.add(partners[k])
 		s.notePair(r, stored, &l)
-		if err := s.unequal.Add(sorter.Record{uint64(stored.ref()), uint64(l.number())}); err != nil {
+		pair := sorter.Record{uint64(stored.ref()), uint64(l.number())}
+		if err := s.unequal.Add(pair); err != nil {
 			return err
 		}
 	}

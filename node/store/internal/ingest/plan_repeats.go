@@ -26,7 +26,9 @@ func (f *repeatFinder) recordOf(row schemas.Row) records.Record {
 	return records.Record{High: hash[0], Low: uint32(hash[1])}
 }
 
-func (f *repeatFinder) trusts(row *storedRow) bool { return row.inSameFile || f.overlapped[row.last] }
+func (f *repeatFinder) trusts(row *storedRow) bool {
+	return row.inSameFile || f.overlapped[row.last]
+}
 
 // findRepeats compares the unsettled incoming rows with the unidentified rows of the given blocks.
 // It returns the blocks whose rows the file may repeat.
@@ -37,13 +39,16 @@ func (s *pass) findRepeats(
 	added := addedColumns(s.tx)
 	hashed := hashedColumnsOf(schema, s.tx.Value)
 	hasher := func(counts func(*schemas.Column) bool) *rowHasher {
-		h := newRowHasher(schema, func(c *schemas.Column) bool { return !isAmong(s.absent, c) && counts(c) })
+		h := newRowHasher(schema, func(c *schemas.Column) bool {
+			return !isAmong(s.absent, c) && counts(c)
+		})
 		h.hashed = hashed
 		return h
 	}
 	// mayLack reports whether one version of a row may lack a column that another has.
 	mayLack := func(c *schemas.Column) bool {
-		return isAmong(added, c) || c.Owner || c.Kind == schemas.Key && !c.Entity || c.Kind == schemas.Time
+		return isAmong(added, c) || c.Owner || c.Kind == schemas.Key && !c.Entity ||
+			c.Kind == schemas.Time
 	}
 	f := &repeatFinder{overlapped: map[uint64]bool{}, inputs: hasher(func(c *schemas.Column) bool {
 		return !mayLack(c) && (c.Name != schema.Label || c.Kind == schemas.ID)
@@ -73,7 +78,9 @@ func (s *pass) findRepeats(
 }
 
 // judge adds the imports that the file overlaps in the hashed columns.
-func (s *pass) judge(ctx context.Context, f *repeatFinder, h *rowHasher, blocks []*engine.Block) error {
+func (s *pass) judge(
+	ctx context.Context, f *repeatFinder, h *rowHasher, blocks []*engine.Block,
+) error {
 	imports := s.tx.Base().Imports
 	sides := map[uint64]int{}
 	for i, r := range imports {
@@ -84,7 +91,8 @@ func (s *pass) judge(ctx context.Context, f *repeatFinder, h *rowHasher, blocks 
 	compared := 0
 	err := s.eachStored(ctx, blocks, func(_ *engine.Block, row *storedRow) error {
 		side, exists := sides[row.last]
-		if !exists || f.trusts(row) || s.levelOf(row.Row) != unidentified || s.rowsAreNew && !row.loose {
+		if !exists || f.trusts(row) || s.levelOf(row.Row) != unidentified ||
+			s.rowsAreNew && !row.loose {
 			return nil
 		}
 		compared++
@@ -124,7 +132,9 @@ func (h *rowHasher) omitKeptIDs(s *schemas.Schema) {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; schemas.KeepsID(c) {
 			from, to := s.Place(c.Name)
-			h.places = slices.DeleteFunc(h.places, func(at int) bool { return from < at && at < to })
+			h.places = slices.DeleteFunc(h.places, func(at int) bool {
+				return from < at && at < to
+			})
 		}
 	}
 }

@@ -118,7 +118,8 @@ func TestGainedColumnsTellRowsApart(t *testing.T) {
 	for n := range 200 {
 		other += fmt.Sprintf("shoes,%d,1,%[1]d.5\n", n)
 	}
-	if got, err := importOnce(t, s, other); err != nil || got.Replaced != 100 { // those without a coupon
+	// Those without a coupon.
+	if got, err := importOnce(t, s, other); err != nil || got.Replaced != 100 {
 		t.Errorf("with other coupons: %s, %v", got, err)
 	}
 
@@ -191,7 +192,8 @@ func TestRowsPairWhicheverColumnsTheyLack(t *testing.T) {
 			row += map[bool]string{true: ",", false: ",1"}[n < 30 && (n+1)>>bit&1 == 1]
 		}
 		stored += row + "\n"
-		if n == 29 { // another customer's order, which differs in the only column that both rows have
+		// Another customer's order, which differs in the only column that both rows have.
+		if n == 29 {
 			row = "shoes,29,1,2,,,,"
 		}
 		file += fmt.Sprintf("u%d,%s\n", n, row)

@@ -52,8 +52,8 @@ func (p *planner) checkDeclaredRows(ctx context.Context) error {
 	if len(trial.lacked) > 0 || trial.sourcedPairs < minRepeatedRows {
 		return nil
 	}
-	return p.refuse(ErrUndeclared, "repeats %s of %s, although this source's files were declared to "+
-		"hold only new rows", format.Count(trial.sourcedPairs, "row"), p.filesOf(trial.paired))
+	return p.refuse(ErrUndeclared, "repeats %s of %s, although this source's files were declared "+
+		"to hold only new rows", format.Count(trial.sourcedPairs, "row"), p.filesOf(trial.paired))
 }
 
 // check refuses a file whose meaning is not clear. It follows the order of
@@ -69,8 +69,9 @@ func (p *planner) check(ctx context.Context) error {
 		return err
 	}
 	if len(p.otherSales) > 0 {
-		return p.refuse(ErrOtherSource, "has other sales than %s under the same numbers: in %s, at least "+
-			"two of the time, the customer and most values differ", p.filesOf(p.otherSales),
+		return p.refuse(ErrOtherSource, "has other sales than %s under the same numbers: in %s, "+
+			"at least two of the time, the customer and most values differ",
+			p.filesOf(p.otherSales),
 			format.Count(p.otherSales.count(), "row"))
 	}
 	if err := p.checkDeclared(ctx); err != nil {
@@ -78,8 +79,10 @@ func (p *planner) check(ctx context.Context) error {
 	}
 	removed := p.removed.count()
 	if contradicted := removed + p.contradicted.count(); 2*contradicted > removed+p.pairs {
-		return p.refuse(ErrOtherSource, "would remove or contradict %d of the %s that it meets in %s",
-			contradicted, format.Count(removed+p.pairs, "row"), p.filesOf(p.removed, p.contradicted))
+		return p.refuse(ErrOtherSource,
+			"would remove or contradict %d of the %s that it meets in %s",
+			contradicted, format.Count(removed+p.pairs, "row"),
+			p.filesOf(p.removed, p.contradicted))
 	}
 	return p.checkNotOlder(ctx)
 }
@@ -87,13 +90,14 @@ func (p *planner) check(ctx context.Context) error {
 // checkOverlap refuses the overlaps that rows without ids cannot settle.
 func (p *planner) checkOverlap() error {
 	if p.ambiguous != nil {
-		return p.refuse(ErrOverlap, "repeats a part of %s, but equal rows are too common to tell which "+
-			"rows are new; export only new rows, or all of them", p.ambiguous.File)
+		return p.refuse(ErrOverlap, "repeats a part of %s, but equal rows are too common to tell "+
+			"which rows are new; export only new rows, or all of them", p.ambiguous.File)
 	}
 	changes := p.corrected.count() + p.lacked.count()
-	if p.src.OnlyEqualOverlaps && !p.layout.Kind().HasID() && !p.onlyAdds && p.pairs > 0 && changes > 0 {
-		return p.refuse(ErrOverlap, "changes or lacks %s of %s; without a key, the node's privacy policy "+
-			"allows only overlaps of equal rows", format.Count(changes, "row"),
+	if p.src.OnlyEqualOverlaps && !p.layout.Kind().HasID() && !p.onlyAdds && p.pairs > 0 &&
+		changes > 0 {
+		return p.refuse(ErrOverlap, "changes or lacks %s of %s; without a key, the node's privacy "+
+			"policy allows only overlaps of equal rows", format.Count(changes, "row"),
 			p.filesOf(p.corrected, p.lacked))
 	}
 	return nil
@@ -111,7 +115,8 @@ func (p *planner) checkDeclared(ctx context.Context) error {
 		if p.layout.HasTime() {
 			when = " for the same days"
 		}
-		return p.refuse(ErrUndeclared, "lacks %s that %s had%s", p.lackedText(), p.filesOf(p.lacked), when)
+		return p.refuse(ErrUndeclared, "lacks %s that %s had%s", p.lackedText(),
+			p.filesOf(p.lacked), when)
 	}
 	// The afternoon's sales may equal the morning's by chance.
 	if p.layout.Kind() != records.Day || p.sourcedPairs == 0 || p.fresh == 0 {
@@ -121,8 +126,8 @@ func (p *planner) checkDeclared(ctx context.Context) error {
 	if err != nil || newest != p.layout.Day(p.in.period.last) {
 		return err
 	}
-	return p.refuse(ErrUndeclared, "ends on the same day as the table, and %d of its %s equal those of "+
-		"%s; without ids, they may be the same sales or further ones", p.sourcedPairs,
+	return p.refuse(ErrUndeclared, "ends on the same day as the table, and %d of its %s equal "+
+		"those of %s; without ids, they may be the same sales or further ones", p.sourcedPairs,
 		format.Count(p.in.count, "row"), p.filesOf(p.paired))
 }
 
@@ -159,8 +164,8 @@ func (p *planner) checkNotOlder(ctx context.Context) error {
 	if err != nil || newest <= p.layout.Day(p.in.period.last) {
 		return err
 	}
-	return p.refuse(ErrOlderFile, "ends before the table's newest rows, and would remove, change or "+
-		"bring back %s among those of %s", format.Count(changes, "row"),
+	return p.refuse(ErrOlderFile, "ends before the table's newest rows, and would remove, change "+
+		"or bring back %s among those of %s", format.Count(changes, "row"),
 		p.filesOf(p.removed, p.undone, p.paired))
 }
 

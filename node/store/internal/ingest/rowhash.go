@@ -63,14 +63,17 @@ func (h *rowHasher) encode(row schemas.Row) []byte {
 		if math.IsNaN(x) {
 			x = math.NaN()
 		}
-		binary.LittleEndian.PutUint64(h.buffer[8*i:], math.Float64bits(x+0)) // adding 0 turns -0 into 0
+		// Adding 0 turns -0 into 0.
+		binary.LittleEndian.PutUint64(h.buffer[8*i:], math.Float64bits(x+0))
 	}
 	return h.buffer
 }
 
 // equal reports whether two rows have the same values in the hashed columns.
 func (h *rowHasher) equal(a, b schemas.Row) bool {
-	return !slices.ContainsFunc(h.places, func(at int) bool { return !records.SameValue(a[at], b[at]) })
+	return !slices.ContainsFunc(h.places, func(at int) bool {
+		return !records.SameValue(a[at], b[at])
+	})
 }
 
 // isAmong reports whether a column is one of the named columns, or is derived from a time column

@@ -98,8 +98,8 @@ func (p *planner) checkSameSource() error {
 	if _, foreign := p.rowsOfEarlier(); foreign == 0 {
 		return nil
 	}
-	return p.refuse(importlog.ImportedBefore, "was already imported as %s, for another source; run choir "+
-		"data delete %s, then import it again", p.earlier.File, p.earlier.ID)
+	return p.refuse(importlog.ImportedBefore, "was already imported as %s, for another source; "+
+		"run choir data delete %s, then import it again", p.earlier.File, p.earlier.ID)
 }
 
 // checkSameRows refuses a file that was imported before, and now yields rows that are not
@@ -116,8 +116,9 @@ func (p *planner) checkSameRows() error {
 	if p.src.hasNewSettings(p.earlier) {
 		why = "with these flags"
 	}
-	return p.refuse(importlog.ImportedBefore, "was already imported as %s, but %s it yields other rows, "+
-		"which cannot replace the stored ones; run choir data delete %s, then import it again",
+	return p.refuse(importlog.ImportedBefore, "was already imported as %s, but %s it yields other "+
+		"rows, which cannot replace the stored ones; run choir data delete %s, then import it "+
+		"again",
 		p.earlier.File, why, p.earlier.ID)
 }
 

@@ -165,7 +165,7 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 }
 
 // applyRowRules updates the stored rows after the schema `held` has been replaced by one with a
-// longer label delay, or without inheritance or ReplaceGroups.
+// longer label delay, or whose groups are no longer coupled; see schemas.CouplesGroups.
 func applyRowRules(tx *table.Tx, held *schemas.Schema) error {
 	if schemas.CouplesGroups(held) && !schemas.CouplesGroups(tx.Schema()) {
 		for _, r := range tx.Imports() {

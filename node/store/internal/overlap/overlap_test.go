@@ -72,7 +72,8 @@ func TestOverlapsAreDistinguishedFromChance(t *testing.T) {
 }
 
 func TestAPartialOverlapOfCommonRowsIsAmbiguous(t *testing.T) {
-	for values, ambiguous := range map[uint64]bool{4: true, 1000: true, 30_000: true, 1 << 60: false} {
+	for values, ambiguous := range map[uint64]bool{4: true, 1000: true, 30_000: true,
+		1 << 60: false} {
 		rows := draw(rand.New(rand.NewPCG(1, values)), 2000, values)
 		if v := judged(t, rows[500:1500], rows[:1000]); !v.Overlaps || v.Ambiguous != ambiguous {
 			t.Errorf("%d values, a sliding window: %+v", values, v)

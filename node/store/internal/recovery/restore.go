@@ -97,7 +97,8 @@ func (r *Restore) AddTo(s *Summary) {
 	s.HTTPToken = r.httpToken
 	for _, stones := range r.tx.Replayed {
 		for _, stone := range stones {
-			if stone.Erased != 0 { // an import may have blocked further records of an erased customer
+			// An import may have blocked further records of an erased customer.
+			if stone.Erased != 0 {
 				s.ErasedAt = append(s.ErasedAt, stone.Erased)
 			}
 		}

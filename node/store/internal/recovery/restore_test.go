@@ -128,7 +128,8 @@ func blockFrame(place byte, row schemas.Row, m engine.Meta) []byte {
 		return binary.LittleEndian.AppendUint64(append(out, 0), math.Float64bits(x))
 	}
 	part := slices.Index(append(engine.Parts(), ""), m.Part)
-	out := []byte{place, 0, 0, 1}                                           // no marks, no origins, one row
+	// No marks, no origins, one row.
+	out := []byte{place, 0, 0, 1}
 	out = append(constant(constant(constant(out, float64(part)), 0), 0), 0) // no times, no feedback
 	for _, x := range row {
 		out = constant(out, x)

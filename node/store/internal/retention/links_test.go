@@ -333,7 +333,8 @@ func TestOldRowsFromBeforeTheOwnerColumnStayAGap(t *testing.T) {
 		for range 2 {
 			o := s.find("ann")
 			if got := fmt.Sprint(o.Tables[0].Ownerless, o.Tables[1].Ownerless); got != want {
-				t.Errorf("rewritten %v: the tables have gaps of %s rows, want %s", rewritten, got, want)
+				t.Errorf("rewritten %v: the tables have gaps of %s rows, want %s", rewritten, got,
+					want)
 			}
 			s.finish(o)
 		}

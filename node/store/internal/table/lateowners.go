@@ -107,6 +107,8 @@ func (pass *RowPass) PredatesOwners() (func(*engine.Block, schemas.Row, *engine.
 	return func(b *engine.Block, row schemas.Row, m *engine.Meta) bool {
 		own := orders[b.ImportID]
 		return !later[own] && m.Arrived <= late.Until && lacks(row) &&
-			!slices.ContainsFunc(engine.OriginOf(m).Imports(own), func(n uint64) bool { return later[n] })
+			!slices.ContainsFunc(engine.OriginOf(m).Imports(own), func(n uint64) bool {
+				return later[n]
+			})
 	}, err
 }

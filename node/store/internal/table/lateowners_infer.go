@@ -12,7 +12,8 @@ import (
 // SettleLateOwners saves what inferLateOwners finds in a table from an earlier version of choir. An
 // erasure rewrites blocks and removes customers, which would change the evidence.
 func (pass *RowPass) SettleLateOwners() error {
-	if _, found, err := pass.readLateOwners(); found || err != nil || len(pass.looseImports()) == 0 {
+	if _, found, err := pass.readLateOwners(); found || err != nil ||
+		len(pass.looseImports()) == 0 {
 		return err
 	}
 	late, err := pass.inferLateOwners()
@@ -64,7 +65,8 @@ func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
 		var lacking []string
 		var last int64
 		err := pass.EachBlock(blocks, func(b *engine.Block, rows *engine.Rows) error {
-			for _, name := range visitorColumnsLacking(s, func(name string) bool { return filled[name] }) {
+			for _, name := range visitorColumnsLacking(s,
+				func(name string) bool { return filled[name] }) {
 				filled[name] = hasValues(rows, pass.Shape().Columns[name][0])
 			}
 			stored, err := pass.StoredColumns(b)
@@ -85,7 +87,8 @@ func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
 		if lacking == nil {
 			continue
 		}
-		late.Columns = slices.Compact(slices.Sorted(slices.Values(append(lacking, late.Columns...))))
+		late.Columns = slices.Compact(slices.Sorted(slices.Values(append(lacking,
+			late.Columns...))))
 		late.Until = max(late.Until, last)
 		before = n + 1
 	}

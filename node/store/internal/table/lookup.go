@@ -34,7 +34,9 @@ type viewValues struct {
 	view            View
 }
 
-func (v viewValues) Get(room []byte, name string) ([]byte, error) { return v.view.Value(room, name) }
+func (v viewValues) Get(room []byte, name string) ([]byte, error) {
+	return v.view.Value(room, name)
+}
 
 // EachLine calls `do` for every stored line, in any source, of the records of a few rows that have
 // a key or an order number. The line is row i of `block`, which is valid during the call. `layout`

@@ -62,7 +62,9 @@ func (pass *RowPass) removePredictions(
 
 // spareRemainingLines deletes from `found` the predictions that still have a line in their record.
 // An import exchanges a line whose inputs have changed, and the log must show that change.
-func (pass *RowPass) spareRemainingLines(of *predictionlog.Search, found map[predictionlog.Key]bool) error {
+func (pass *RowPass) spareRemainingLines(
+	of *predictionlog.Search, found map[predictionlog.Key]bool,
+) error {
 	remaining, first, last := of.InSameRecords()
 	if remaining == nil {
 		return nil

@@ -32,7 +32,8 @@ func (t *Table) LogPredictions(
 	if !schemas.LogsPredictions(tx.Schema()) {
 		return predictionlog.Counts{}, nil
 	}
-	w := &logWriter{tx: tx, logged: tx.loggedKeys(batches[0].Model), gate: tx.NewGate(records.Loose),
+	w := &logWriter{tx: tx, logged: tx.loggedKeys(batches[0].Model),
+		gate:   tx.NewGate(records.Loose),
 		erased: ErasedBy(tx.Schema(), *tx.tombstones), owners: forget.OwnersOf(tx.Schema()),
 		matcher: NewMatcher(tx.Schema(), tx.Value)}
 	w.matcher.Partial = true
@@ -101,7 +102,8 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 			continue
 		case !w.logged.wants(r.Key):
 			continue
-		case len(w.owners) > 0 && w.owners.Lacks(r.row) && !r.stored && !schemas.HasTotals(b.Schema):
+		case len(w.owners) > 0 && w.owners.Lacks(r.row) && !r.stored &&
+			!schemas.HasTotals(b.Schema):
 			w.counts.NoOwner++
 			continue
 		case w.erased(r.row, &engine.Meta{Arrived: r.At, Aliases: r.Aliases}),

@@ -98,10 +98,11 @@ func eachLineNear(
 ) error {
 	layout := records.NewLayout(schema)
 	if layout.Kind() == records.Key {
-		return view.EachLine(layout, requests, func(_ records.Record, block *engine.Rows, i int) error {
-			do(block, i)
-			return nil
-		})
+		return view.EachLine(layout, requests,
+			func(_ records.Record, block *engine.Rows, i int) error {
+				do(block, i)
+				return nil
+			})
 	}
 	days := map[int64]float64{} // any time of each
 	undated := false

@@ -17,9 +17,9 @@ var ErrUnstableSplit = errors.New("private jobs cannot use these rows, because e
 
 // ErrRemovesRows means that a file may have removed rows by lacking them, so one row's presence
 // depends on other rows.
-var ErrRemovesRows = errors.New("private jobs cannot use a table that was imported with --exports " +
-	"complete or --replace, because one row of a file then decides whether others are removed; delete " +
-	"all imports, and import the files with --exports orders or --exports rows")
+var ErrRemovesRows = errors.New("private jobs cannot use a table that was imported with " +
+	"--exports complete or --replace, because one row of a file then decides whether others are " +
+	"removed; delete all imports, and import the files with --exports orders or --exports rows")
 
 // CheckStableSplit returns an error if adding one row to an imported file could move other rows to
 // a different split, or remove them. A private job cannot use such rows.

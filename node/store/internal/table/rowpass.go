@@ -200,7 +200,9 @@ func (pass *RowPass) removeRowsIn(blocks []*engine.Block, gone Predicate) (remov
 
 // DestroyAt makes the commit destroy some rows of the given blocks, as DestroyRows does. It usually
 // reads no other blocks.
-func (tx *Tx) DestroyAt(ctx context.Context, places []uint64, gone func(place uint64, i int) bool) error {
+func (tx *Tx) DestroyAt(
+	ctx context.Context, places []uint64, gone func(place uint64, i int) bool,
+) error {
 	var blocks []*engine.Block
 	var rows engine.Rows
 	words := tx.prunableWords()

@@ -57,8 +57,8 @@ func (tx *Tx) NoteSource(source records.Source, exports records.Exports, removes
 		return nil
 	}
 	if !known && len(s.Exports) >= MaxSources {
-		return fmt.Errorf("the table has %d sources, which is the maximum; a source is a till or a "+
-			"system, not a file", len(s.Exports))
+		return fmt.Errorf("the table has %d sources, which is the maximum; a source is a till or "+
+			"a system, not a file", len(s.Exports))
 	}
 	s.Exports[source] = exports
 	return tx.PutJSON(sourcesName, s)

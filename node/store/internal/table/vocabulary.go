@@ -23,7 +23,9 @@ var errAllUsed = errors.New("all vocabulary entries are in use")
 //
 // Nothing is pruned if a block is unreadable. A table is never pruned unless it sets Schema.Grow,
 // because a fixed vocabulary determines which files and jobs the table accepts.
-func (tx *Tx) PruneVocabulary(ctx context.Context) error { return tx.prune(ctx, tx.prunableWords()) }
+func (tx *Tx) PruneVocabulary(ctx context.Context) error {
+	return tx.prune(ctx, tx.prunableWords())
+}
 
 // prunableWords starts a search among the entries that imports have added to the schema.
 func (tx *Tx) prunableWords() *forget.Words {

@@ -137,7 +137,8 @@ func importsTable(imports []tableImport) *cli.Table {
 	tab := cli.NewTable(header[from:to]...)
 	for _, i := range imports {
 		tab.Add([]any{i.Table, i.ID, i.File, i.Time.UTC().Format(time.RFC3339), i.Rows, i.Train,
-			i.Validation, i.Held, i.Skipped, i.Digest[:min(len(i.Digest), 16)], i.Source}[from:to]...)
+			i.Validation, i.Held, i.Skipped, i.Digest[:min(len(i.Digest), 16)],
+			i.Source}[from:to]...)
 	}
 	return tab
 }

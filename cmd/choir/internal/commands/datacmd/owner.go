@@ -98,8 +98,8 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 		fmt.Fprintln(w, "if this id is a guest's session, use --session instead of --owner")
 	}
 	if f.Session == "" && len(o.Tables) > 0 {
-		fmt.Fprintln(w, "rows and requests without a customer are not searched, unless they belong to "+
-			"the customer's orders or sessions")
+		fmt.Fprintln(w, "rows and requests without a customer are not searched, unless they "+
+			"belong to the customer's orders or sessions")
 	}
 	if len(o.Skipped) > 0 {
 		fmt.Fprintln(w, "tables skipped, because they are declared to describe no customers:",
@@ -143,9 +143,10 @@ func gapText(gap string, o *store.Owned) string {
 		var lines []string
 		for _, table := range o.Tables {
 			if table.Ownerless > 0 {
-				lines = append(lines, fmt.Sprintf("table %s has %s from before its owner column was added, "+
-					"which a search by customer cannot find; import ids: %s", table.Name,
-					format.Count(table.Ownerless, "row"), strings.Join(table.OwnerlessImports, ", ")))
+				lines = append(lines, fmt.Sprintf("table %s has %s from before its owner column "+
+					"was added, which a search by customer cannot find; import ids: %s", table.Name,
+					format.Count(table.Ownerless, "row"),
+					strings.Join(table.OwnerlessImports, ", ")))
 			}
 		}
 		return strings.Join(lines, "\n")

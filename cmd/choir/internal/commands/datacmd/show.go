@@ -40,7 +40,8 @@ Example: choir data show --owner u247`
 // Run prints a customer's rows.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
-		func(h *node.Controller) (*store.Owned, error) { return h.ShowOwner(ctx, c.id()) }, false, true)
+		func(h *node.Controller) (*store.Owned, error) { return h.ShowOwner(ctx, c.id()) }, false,
+		true)
 	if err != nil {
 		return err
 	}

@@ -41,9 +41,9 @@ func (j *folderJob) conflictHint(s *shop, err error) error {
 		"--replace FILE%s; if it is from another till or system, pass --source NAME instead",
 		j.target(s), j.folderSuffix())
 	if errors.Is(err, store.ErrUndeclared) {
-		hint = fmt.Sprintf("say what each export holds in the shop's entry in %s, and restart choir "+
-			"up: exports: complete (everything in its period, so missing rows are removed), orders "+
-			"(whole orders) or rows (single rows); see docs/how-to/keys.md",
+		hint = fmt.Sprintf("say what each export holds in the shop's entry in %s, and restart "+
+			"choir up: exports: complete (everything in its period, so missing rows are removed), "+
+			"orders (whole orders) or rows (single rows); see docs/how-to/keys.md",
 			j.folder.Path(shopsfile.Name))
 	}
 	return usererr.WithHint(err, "nothing was imported; "+hint)

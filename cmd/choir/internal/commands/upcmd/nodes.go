@@ -84,7 +84,8 @@ func awaitNode(
 }
 
 func waitingNote(name string) string {
-	return fmt.Sprintf("node %s waits for a command that is using its data, such as an import", name)
+	return fmt.Sprintf("node %s waits for a command that is using its data, such as an import",
+		name)
 }
 
 // startNodes starts the nodes that are ready, and waits until each has started or failed. The other
@@ -99,7 +100,9 @@ func (d *deployment) startNodes(ctx context.Context) error {
 		if n == nil {
 			settle()
 		}
-		runs = append(runs, func(ctx context.Context) error { return d.keepRunning(ctx, s, n, settle) })
+		runs = append(runs, func(ctx context.Context) error {
+			return d.keepRunning(ctx, s, n, settle)
+		})
 	}
 	d.supervisor.spawn(ctx, runs...)
 	for range runs {
@@ -176,7 +179,9 @@ func (d *deployment) enrolNodes(ctx context.Context) error {
 	for _, s := range d.shops {
 		// A busy node may start later only if the federation can serve without it.
 		if localnode.IsBusy(s.failure) && !slices.ContainsFunc(d.shops, d.hasTrained) {
-			s.failure = awaitNode(ctx, s.config, d.t.Err, func() error { return d.prepareNode(ctx, s) })
+			s.failure = awaitNode(ctx, s.config, d.t.Err, func() error {
+				return d.prepareNode(ctx, s)
+			})
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

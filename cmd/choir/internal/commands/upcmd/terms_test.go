@@ -111,10 +111,12 @@ func TestAnInvitationTurnsOnALogWithoutAKey(t *testing.T) {
 	if inv.LogPredictions || strings.Contains(inv.Schema, "logPredictions") {
 		t.Errorf("version 6 would reject %+v", inv)
 	}
-	if s, err := inv.statement(); err != nil || !strings.Contains(s.String(), "stored order number") {
+	if s, err := inv.statement(); err != nil ||
+		!strings.Contains(s.String(), "stored order number") {
 		t.Errorf("%s (%v)", s, err)
 	}
-	if err := inv.prepareSchema(); err != nil || !strings.Contains(inv.Schema, "logPredictions: true") {
+	if err := inv.prepareSchema(); err != nil ||
+		!strings.Contains(inv.Schema, "logPredictions: true") {
 		t.Errorf("the node applies %s (%v)", inv.Schema, err)
 	}
 }
