@@ -12,13 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 )
 
-// The model knows what a table cannot: which line is which. Each line has a serial number, which the
-// table sees only as one of its inputs.
+// The model knows what a table cannot: which line is which. Each line has a serial number, which
+// the table sees only as one of its inputs.
 
 // saleLine is one version of a line.
 type saleLine struct {
@@ -41,7 +42,8 @@ var tableKinds = map[string]string{
 	"keys":   `"label":"returned","columns":[{"name":"order","kind":"key","key":true},` + returnsColumns,
 	"orders": `"label":"item","columns":[{"name":"order","kind":"key","group":true},` + itemColumn,
 	"days":   `"label":"returned","ignore":["order"],"columns":[` + returnsColumns,
-	"events": `"label":"item","baskets":true,"columns":[{"name":"order","kind":"key","session":true},` + itemColumn,
+	"events": `"label":"item","baskets":true,"columns":[{"name":"order","kind":"key","session":true},
+		{"name":"past","kind":"sequence","length":2,"max":99,"of":"item","by":"order"},` + itemColumn,
 }
 
 const (
@@ -166,7 +168,8 @@ func (m *shopModel) post(line saleLine) {
 	m.rows[line.serial] = &modelRow{line, []string{id}, true}
 }
 
-// change cancels an order, or edits a line. Only a file can say that, so posted lines stay as they are.
+// change cancels an order, or edits a line. Only a file can say that, so posted lines stay as they
+// are.
 func (m *shopModel) change() {
 	i := m.chance.IntN(len(m.sales))
 	line := m.sales[i]
@@ -192,7 +195,11 @@ func (m *shopModel) change() {
 func (m *shopModel) text(lines []saleLine) string {
 	text := "order,at,customer,item,quantity,serial,returned\n"
 	for _, l := range lines {
-		text += fmt.Sprintf("A%d,%s,%s,%d,%d,%d,%v\n", l.order, l.at.Format(time.RFC3339), l.customer,
+		number := l.order
+		if m.kind == "events" { // a session is one visit, whichever system saw it
+			number = 2*l.order + l.till
+		}
+		text += fmt.Sprintf("A%d,%s,%s,%d,%d,%d,%v\n", number, l.at.Format(time.RFC3339), l.customer,
 			l.item, l.quantity, l.serial, l.returned)
 	}
 	return text
@@ -220,7 +227,8 @@ func (m *shopModel) export(till int) {
 	file := m.text(lines)
 	m.note("export of till %d from %v, anonymous: %v", till, from, anonymous)
 	done, err := m.named("t").Import(m.t.Context(), strings.NewReader(file),
-		Source{Name: "f.csv", System: fmt.Sprint("till ", till), Exports: ExportsComplete})
+		Source{Name: "f.csv", System: fmt.Sprint("till ", till), Exports: ExportsComplete,
+			CSV: readers.CSV{AsIs: true}}) // serial numbers have no usual size
 	if err != nil {
 		m.t.Fatalf("%s\n%v", strings.Join(m.log, "\n"), err)
 	}
@@ -293,8 +301,8 @@ func (m *shopModel) repeatFile(till int) {
 	}
 }
 
-// forgetSource imports the second till's export as the first till's, which must be refused if it meets
-// stored rows.
+// forgetSource imports the second till's export as the first till's, which must be refused if it
+// meets stored rows.
 func (m *shopModel) forgetSource() {
 	lines, from := m.window(1)
 	met := 0
