@@ -98,6 +98,8 @@ open_fixture() {
     check "$table: each row once" holds "$table" 260
     check "$table: a complete export" load "$table" 8 14 --exports complete
     check "$table: no row lost" holds "$table" 280
+    check "$table: an old file again" load "$table" 1 7
+    check "$table: no row repeated" holds "$table" 280
   done
   echo "$passed checks passed, ${#failures[@]} failed"
   [ ${#failures[@]} = 0 ] || { printf '  %s\n' "${failures[@]}"; exit 1; }

@@ -52,8 +52,8 @@ func (s *Store) ImportIDX(
 }
 
 // Append atomically adds a batch of streamed rows. The rows are durable when it returns. All
-// batches with the same Source.Name and split percentages belong to one import. The batch is held
-// in memory, so it is limited to 10,000 rows and 2^20 values.
+// batches with the same Source.Name, Source.System and split percentages belong to one import. The
+// batch is held in memory, so it is limited to 10,000 rows and 2^20 values.
 //
 // A batch removes nothing. Its rows update the stored rows with the same key, and are otherwise
 // new. A later file that repeats them does not add them again.

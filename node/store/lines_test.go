@@ -147,7 +147,7 @@ func TestAFileUpdatesTheRecordsThatItRepeats(t *testing.T) {
 		"a line without its outcome": {nil, "a:1=1 b:2=0", "a:1= b:2=0", "", "1=1 2=0",
 			"1 unchanged, 1 row without an outcome skipped"},
 		"a reused number": {nil, "a:1=0", "a1:2=0", "", "1=0 2=0", "1 row added"},
-		"no time": {noTime, "a:1=0 b:2=0", "a1:1=1 b:2=0", "", "1=1 2=0",
+		"no time": {noTime, "a:1=0 b:2=0", "a1:1=1 b:2=0", ExportsOrders, "1=1 2=0",
 			"1 replaced, 1 unchanged"},
 		"a credit note": {purchaseLog, "a:1=1 a:2=2", "a:1=1 a:2=2 a:-1=1", "", "-1=1 1=1 2=2",
 			"1 row added, 0 replaced, 2 unchanged"},

@@ -168,7 +168,8 @@ func (m *shopModel) post(line saleLine) {
 		"")
 	m.ok(err)
 	list := m.named("t").List()
-	id := list[slices.IndexFunc(list, func(i Import) bool { return i.File == "http" })].ID
+	id := list[slices.IndexFunc(list,
+		func(i Import) bool { return i.File == "http from "+src.System })].ID
 	m.rows[line.serial] = &modelRow{line, []string{id}, true}
 }
 

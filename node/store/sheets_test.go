@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/usererr"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
 )
@@ -116,8 +117,12 @@ func (s *sheetTable) forgetSheets() {
 var deleteCure = regexp.MustCompile(`choir data delete (\w+)`)
 
 func (s *sheetTable) deleteAsTold(err error) {
+	var hinted *usererr.Hinted
+	if !errors.As(err, &hinted) {
+		s.t.Fatalf("no hint: %v", err)
+	}
 	s.t.Helper()
-	id := deleteCure.FindStringSubmatch(fmt.Sprint(err))
+	id := deleteCure.FindStringSubmatch(hinted.Hint)
 	if id == nil {
 		s.t.Fatalf("no import to delete is named: %v", err)
 	}

@@ -155,9 +155,10 @@ var (
 	// ErrOverlap means that a file overlaps stored rows in a way that only a key could settle.
 	ErrOverlap = ingest.ErrOverlap
 	// An import refuses a file with one of these errors until Source says how to treat it.
-	ErrUndeclared  = ingest.ErrUndeclared  // set Source.Exports
-	ErrOtherSource = ingest.ErrOtherSource // set Source.System, or Source.Replace
-	ErrOlderFile   = ingest.ErrOlderFile   // set Source.Replace
+	ErrUndeclared    = ingest.ErrUndeclared    // set Source.Exports
+	ErrOtherSource   = ingest.ErrOtherSource   // set Source.System, or Source.Replace
+	ErrOlderFile     = ingest.ErrOlderFile     // set Source.Replace
+	ErrUnnamedSource = ingest.ErrUnnamedSource // set Source.System
 	// ErrTokenReused means that Append was given an idempotency token that was already used for
 	// different rows.
 	ErrTokenReused = ingest.ErrTokenReused

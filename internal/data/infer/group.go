@@ -10,7 +10,7 @@ import (
 )
 
 // The rows of a group, such as the lines of an order, share their split. If the draft misses a
-// group, validation rewards memorising. A mistaken group only makes the split coarser.
+// group, validation rewards memorising. Imports also treat a group as an order number.
 
 const (
 	// minAgreement is the fraction of a group's later rows that must have the time and the customer

@@ -206,6 +206,12 @@ func hashText(hash uint64, text string) uint64 {
 	return mix(hash)
 }
 
+// TakeTime gives a row the time of another. The schema must have a time.
+func (l *Layout) TakeTime(into, from schemas.Row) { into[l.timeAt] = from[l.timeAt] }
+
+// HasItem reports whether the schema has an item column.
+func (l *Layout) HasItem() bool { return l.hasItem }
+
 // ItemHash returns a hash of a row's item. ok is false if the schema has no item.
 func (l *Layout) ItemHash(row schemas.Row) (hash uint64, ok bool) {
 	for i := range l.columns {

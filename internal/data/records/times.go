@@ -12,6 +12,9 @@ import (
 // shop's server or the node may have read its own clock.
 const Slack = 10 * 60
 
+// LongestDay is the length of the day on which the clocks go back, in seconds.
+const LongestDay = 25 * 60 * 60
+
 // NoDay is the day of a row without a time.
 const NoDay int64 = math.MinInt32
 

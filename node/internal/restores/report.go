@@ -98,7 +98,8 @@ func (r *Report) Lines() []string {
 	switch r.Token {
 	case tokenAdopted:
 		lines = append(lines, "http.token is now the backup's token, so the old node's clients "+
-			"keep working; if others may have the old machine, delete the file and restart the node")
+			"keep working; if others may have the old machine, delete the file and restart the "+
+			"node")
 	case tokenKept:
 		lines = append(lines, "this node keeps its own http.token; clients that use the backup's "+
 			"token need the new one")

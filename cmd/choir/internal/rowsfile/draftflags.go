@@ -18,7 +18,7 @@ type DraftFlags struct {
 	Ignore     []string `help:"Do not use this column as an input. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Keep       []string `help:"Use this column as an input, even if it looks personal, and confirm that it is known at prediction time. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Key        []string `help:"A column that identifies each row, or none. Repeat the flag for a key of several columns. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
-	Group      string   `help:"The column that identifies rows that belong together, such as the order number, or none. Such rows share their split. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
+	Group      string   `help:"The column that identifies rows that belong together, such as the order number, or none. Such rows share their split, and later exports update them together. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
 	Inherit    []string `help:"A column whose empty cells take the value from the first row of their group, or none. Can be repeated. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Owner      string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
 	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Without customers, --group is the receipt. Default: inferred." group:"Label and time:"`

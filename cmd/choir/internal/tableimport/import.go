@@ -317,7 +317,7 @@ func (c *Command) load(
 		return errors.New("interrupted; nothing was imported")
 	}
 	if IsConflict(err) {
-		return usererr.WithHint(err, "nothing was imported; "+conflictHint(err, schema))
+		return usererr.WithHint(err, "nothing was imported; "+c.conflictHint(err, schema))
 	} else if err != nil {
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}

@@ -11,7 +11,8 @@ import (
 	"choir.example/internal/job/tablespec"
 )
 
-const tooOld = "note: the running node is too old for %s; upgrade it and run choir data schema FILE\n"
+const tooOld = "note: the running node is too old for %s; upgrade it and run " +
+	"choir data schema FILE\n"
 
 // keepLogSetting returns schema with the table's LogPredictions setting (`logs`). A routine import
 // or a new invitation must neither start a prediction log nor delete one.

@@ -35,13 +35,17 @@ func IsConflict(err error) bool {
 		errors.Is(err, store.ErrOlderFile)
 }
 
-// conflictHint names the flags that settle a conflict. Scripts look for --exports to see that a
-// declaration is needed, so only that hint may mention it.
-func conflictHint(err error, schema *schemas.Schema) string {
+// conflictHint names the flags that settle a conflict.
+func (f SourceFlags) conflictHint(err error, schema *schemas.Schema) string {
 	switch {
+	case errors.Is(err, store.ErrOtherSource) && f.Source != "":
+		return "check the name after --source; if the stored rows are another till's and were " +
+			"posted or predate version 7, first import that till's complete export, which claims " +
+			"them; if the file corrects whole days, pass --replace"
 	case errors.Is(err, store.ErrOtherSource):
 		return "if the file is from another till or system, pass --source NAME; if it corrects " +
-			"whole days, --replace"
+			"whole days, --replace; if it holds only a part of its days, declare that (see " +
+			"docs/how-to/keys.md)"
 	case errors.Is(err, store.ErrOlderFile):
 		return "import a newer export; if this file corrects whole days, pass --replace"
 	}

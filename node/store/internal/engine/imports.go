@@ -75,8 +75,11 @@ type ImportRecord struct {
 	Lost int `json:"lost,omitempty"`
 	// Inherited is true if the rows may depend on their groups, although the schema no longer says so.
 	Inherited bool `json:"inherited,omitempty"`
-	// Removes is true if the file has removed stored rows.
-	Removes bool `json:"removes,omitempty"`
+	// Sourced is true if the import's rows belong to its source. Otherwise they arrived loose.
+	Sourced bool `json:"sourced,omitempty"`
+	// RemovedBefore is 0 unless the file has removed stored rows. It is then higher than the Order
+	// of every import that came before the removal.
+	RemovedBefore uint64 `json:"removed_before,omitempty"`
 	// UnstableSplit is true if the import has taken over rows whose split depended on their whole
 	// file.
 	UnstableSplit bool `json:"unstable_split,omitempty"`

@@ -96,7 +96,11 @@ func (g *groupSplits) update(a *Appender) error {
 		} else if err != nil {
 			return err
 		}
+		from, to := tx.schema.Place(column)
 		for i, m := range rows.Meta {
+			if i > 0 && slices.Equal(rows.Row(i)[from:to], rows.Row(i - 1)[from:to]) {
+				continue // the lines of an order are usually adjacent
+			}
 			if group, ok := a.groupOf(rows.Row(i)); ok {
 				g.splits.keepFirst(group, m.Part)
 			}

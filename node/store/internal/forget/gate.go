@@ -135,11 +135,20 @@ func (g *Gate) IsExpired(row schemas.Row) bool {
 	return dated && at < g.cutoff
 }
 
-// BlocksSale reports whether a row equals an erased row without an id that no earlier call has used
-// up. Call it for the rows that Admit rejected because of their customer, and then for each new row
-// without an id and a customer, which must not be stored if the result is true. `s` is the row's
-// schema. The table must be locked, so that no erasure is missed.
+// BlocksSale is like UseSale for a new row without an id and a customer. If the result is true, the
+// row counts as blocked, and must not be stored.
 func (g *Gate) BlocksSale(row schemas.Row, s *schemas.Schema) bool {
+	erased := g.UseSale(row, s)
+	if erased {
+		g.Blocked++
+	}
+	return erased
+}
+
+// UseSale reports whether a row equals an erased row without a key that no earlier call has used
+// up. Call it for the rows that Admit blocked, before any call of BlocksSale. `s` is the row's
+// schema. The table must be locked, so that no erasure is missed.
+func (g *Gate) UseSale(row schemas.Row, s *schemas.Schema) bool {
 	if g.sales == nil {
 		g.sales = &erasedSales{used: Sales{}}
 		if VisitorsOf(s).Searchable() {
@@ -148,14 +157,10 @@ func (g *Gate) BlocksSale(row schemas.Row, s *schemas.Schema) bool {
 	}
 	// Each request has its own gate, so an erased row would block every equal one. Only a time
 	// makes that a repeat of the erased row, and not another guest's purchase.
-	if len(g.sales.sets) == 0 || g.source == records.Loose && !hasTime(row, s) ||
-		!g.sales.blocks(row, s) {
+	if len(g.sales.sets) == 0 || g.source == records.Loose && !hasTime(row, s) {
 		return false
 	}
-	if !g.sales.layout.HasCustomer(row) { // Admit has counted the others
-		g.Blocked++
-	}
-	return true
+	return g.sales.blocks(row, s)
 }
 
 func hasTime(row schemas.Row, s *schemas.Schema) bool {

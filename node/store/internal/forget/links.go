@@ -11,7 +11,7 @@ import (
 // Links collects what a customer's rows in one table link the customer to. An erasure must cover
 // these too, and must find them first, because only the rows hold the links.
 type Links struct {
-	Sales Sales // the rows that have neither an id nor a session
+	Sales Sales // the rows that have neither a key nor a session
 
 	ids       Identities
 	layout    *records.Layout
@@ -37,12 +37,12 @@ func (l *Links) Add(row schemas.Row, from Provenance, posted bool) {
 	if inSession && visitors.Named(row) {
 		l.sessions[session] = true
 	}
-	values := l.ids.Records(row, from.Source)
-	for _, value := range values {
+	for _, value := range l.ids.Records(row, from.Source) {
 		l.records[value] = true
 	}
 	switch {
-	case len(values) > 0 || inSession:
+	// A later export may lack an order number, but not a key.
+	case inSession || l.layout.KindOf(row) == records.Key:
 	case posted:
 		l.Sales[l.layout.SaleHashes(row)[1]]++
 	default:

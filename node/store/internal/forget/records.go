@@ -103,8 +103,8 @@ func (r *recordIDs) ofKey(record records.Record, row schemas.Row) []uint64 {
 	return []uint64{hashOf(r.ownKey, record), fold(hashOf(r.key, record), evidence)}
 }
 
-// ofOrder returns the hash of a row's order. If the row's time is inexact and near midnight, it
-// returns the hashes for both days.
+// ofOrder returns the hashes of a row's order. If the row's time is inexact and near midnight, they
+// cover both days.
 func (r *recordIDs) ofOrder(row schemas.Row, inexact bool) []uint64 {
 	at, dated := r.layout.Time(row)
 	if !dated {
@@ -112,6 +112,10 @@ func (r *recordIDs) ofOrder(row schemas.Row, inexact bool) []uint64 {
 	}
 	day := r.layout.Day(at)
 	hashes := r.onDay(nil, row, day)
+	// A new time zone may move the order to another day, but then leaves its time as it is.
+	for _, undated := range r.ofUndatedOrder(row) {
+		hashes = append(hashes, fold(undated, math.Float64bits(at+0)))
+	}
 	if inexact && at >= earliest {
 		for _, near := range []float64{at - records.Slack, at + records.Slack} {
 			if other := r.layout.Day(near); other != day {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"choir.example/internal/data/growth"
@@ -81,8 +82,10 @@ func (im *Importer) Append(
 	b := &batchWriter{history: &im.batchHistory, src: &src, token: token}
 	err := b.read(ctx, r, im)
 	if err == nil {
-		if err = b.store(ctx, im); err != nil && !errors.Is(err, ErrRepeatedKey) &&
-			!errors.Is(err, ErrTokenReused) {
+		if err = b.store(ctx, im); err == nil {
+			err = b.destroyBlocked(ctx, im)
+		}
+		if err != nil && !errors.Is(err, ErrRepeatedKey) && !errors.Is(err, ErrTokenReused) {
 			// The rows were valid but could not be stored. Mark the error so that callers can tell
 			// it from invalid input.
 			err = usererr.WithKind(err, engine.ErrNotStored)
@@ -106,10 +109,11 @@ type batchWriter struct {
 	shares  engine.Shares
 	// `growth` holds a copy of the schema, extended with the batch's new categories and ranges. The
 	// batch's rows use this copy until batchWriter.admit updates the transaction's schema.
-	growth *growth.Growth
-	digest string
-	rows   []postedRow
-	gate   *forget.Gate // set by admit
+	growth  *growth.Growth
+	digest  string
+	rows    []postedRow
+	gate    *forget.Gate  // set by admit
+	blocked []schemas.Row // the rows whose records admit has blocked
 
 	// firstStored is the Unix time at which the batch was first stored. It is meaningful only if
 	// this call is a retry (Already is true).
@@ -182,11 +186,14 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 
 // importName returns the name of the batch's import.
 func (b *batchWriter) importName() string {
-	if b.shares == engine.DefaultShares() {
-		return b.src.Name
+	name := b.src.Name
+	if b.src.source() != records.Loose {
+		name += " from " + strings.ToLower(strings.TrimSpace(b.src.System))
 	}
-	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation,
-		b.shares.Held)
+	if b.shares == engine.DefaultShares() {
+		return name
+	}
+	return fmt.Sprintf("%s %d/%d/%d", name, b.shares.Train, b.shares.Validation, b.shares.Held)
 }
 
 func (b *batchWriter) store(ctx context.Context, im *Importer) error {
@@ -292,6 +299,8 @@ func (b *batchWriter) openImport(tx *table.Tx) (*engine.Appender, error) {
 	a, err := tx.OpenImport(b.importName(), b.shares)
 	if err == nil {
 		a.Import.ByPeriod = b.src.hasDefaultSplit() && tx.SplitsByPeriod()
+		a.Import.Source = strings.TrimSpace(b.src.System)
+		a.Import.Sourced = a.Import.Source != ""
 	}
 	return a, err
 }
@@ -395,6 +404,7 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 		if err := tx.BlockRecords(b.src.source(), blocked); err != nil {
 			return err
 		}
+		b.blocked = blocked
 		again := tx.NewGate(b.src.source())
 		b.rows = slices.DeleteFunc(b.rows,
 			func(row postedRow) bool {
@@ -411,4 +421,36 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 	b.Grown, err = growSchema(tx, b.growth, rows)
 	b.Schema = tx.Schema()
 	return err
+}
+
+// destroyBlocked destroys the stored lines without a customer whose records the batch has shown to
+// be an erased customer's.
+func (b *batchWriter) destroyBlocked(ctx context.Context, im *Importer) error {
+	if len(b.blocked) == 0 {
+		return nil
+	}
+	tx, err := im.table.Edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.Abort()
+	isErased := tx.Erased()
+	erased := rowSet{}
+	collect := func(_ records.Record, block *engine.Rows, i int) error {
+		if isErased(block.Row(i), &block.Meta[i]) {
+			erased.add(refOf(block.Place(), i))
+		}
+		return nil
+	}
+	err = tx.View().EachLine(records.NewLayout(b.growth.Schema()), b.blocked, collect)
+	if err != nil || len(erased) == 0 {
+		return err
+	}
+	tx.SetErasure(true)
+	err = tx.DestroyAt(ctx, slices.Collect(placesOf(erased)),
+		func(place uint64, i int) bool { return erased[place].has(i) })
+	if err != nil {
+		return err
+	}
+	return tx.Commit()
 }

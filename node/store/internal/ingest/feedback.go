@@ -160,11 +160,14 @@ func admitOutcomes(
 		if !o.admit(gate, tx.Schema()) {
 			o.Rows = nil
 		}
-		// The gate must not see this time, which would make the row look newer than an erasure.
-		for _, row := range o.Rows {
-			schemas.FillTime(tx.Schema(), row, arrived.Unix())
-		}
 		rows = append(rows, o.Rows...)
+	}
+	// The gate must not see these times, which would make a row look newer than an erasure.
+	if err := dateByOrders(tx, rows); err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		schemas.FillTime(tx.Schema(), row, arrived.Unix())
 	}
 	t.Expired, t.Blocked = gate.Expired, gate.Blocked
 	if grows {

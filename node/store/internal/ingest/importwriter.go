@@ -84,6 +84,7 @@ func (im *Importer) beginImport(src *Source) (*fileWriter, error) {
 
 	staged := f.file.to.Import
 	staged.Source = strings.TrimSpace(src.System)
+	staged.Sourced = true
 	staged.ByKey = s.Keyed()
 	staged.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
 	if report := f.file.to.Report; report != nil {
@@ -165,9 +166,6 @@ func (f *fileWriter) commit(
 	}
 	defer p.close()
 	r, err := f.merge(ctx, p, &done)
-	if err == nil {
-		err = f.validateMerged(p, &done)
-	}
 	if err != nil {
 		return Imported{}, err
 	}
@@ -205,12 +203,16 @@ func (f *fileWriter) merge(
 	if r, err = f.storeFresh(ctx, p); err != nil {
 		return nil, err
 	}
-	if r != nil {
-		r.Removes = r.Removes || done.Removed > 0
+	if r != nil && done.Removed > 0 {
+		r.RemovedBefore = staged.Order
+	}
+	if err := f.validateMerged(p, done); err != nil {
+		return nil, err
 	}
 	if err := markColumnsAdded(f.tx, done.Skipped.Absent); err != nil {
 		return nil, err
 	}
+	// Tombstones are stored at once, so this must come after every check.
 	if err := p.blockErasedRecords(); err != nil {
 		return nil, err
 	}
@@ -260,6 +262,7 @@ func (f *fileWriter) addToEarlier(ctx context.Context, p *planner) (*engine.Impo
 	to := f.tx.AppendTo(p.earlier.ID)
 	r := to.Import
 	r.Source = f.file.to.Import.Source
+	r.Sourced = true
 	r.Skipped = f.file.to.Import.Skipped
 	r.Days = f.file.to.Import.Days
 	if f.src.hasNewSettings(r) {

@@ -59,7 +59,7 @@ type planner struct {
 	allValues *rowHasher
 	isErased  table.Predicate // created on first use
 
-	// unknownSales counts the blocked rows without ids that have no tombstone of their own.
+	// unknownSales counts the blocked rows without keys that have no tombstone of their own.
 	unknownSales forget.Sales
 
 	*matches
@@ -166,7 +166,7 @@ func (p *planner) close() {
 // run pairs the incoming rows with the stored rows, and updates those. If it returns an error, such
 // as a refusal, the transaction must be aborted.
 func (p *planner) run(ctx context.Context) error {
-	if err := p.checkSameSource(); err != nil {
+	if err := cmp.Or(p.checkSameSource(), p.checkSourceNamed()); err != nil {
 		return err
 	}
 	if err := p.checkDeclaredRows(ctx); err != nil {

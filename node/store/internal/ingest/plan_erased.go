@@ -14,18 +14,15 @@ import (
 // pairing, or may be done only if the file is accepted.
 
 // blockErasedSales drops the new rows without ids and customers that stand for erased rows. A row
-// that still names the erased customer uses up the tombstone of its sale first.
+// that the gate has blocked uses up the tombstone of its sale first.
 func (p *planner) blockErasedSales() error {
 	if !p.gate.HasTombstones() || p.layout.Kind() == records.Key {
 		return nil
 	}
 	p.unknownSales = forget.Sales{}
-	isSale := func(row schemas.Row) bool { return !p.layout.KindOf(row).HasID() }
 	err := p.eachBlocked(func(row schemas.Row) error {
-		if isSale(row) && p.layout.HasCustomer(row) {
-			if !p.gate.BlocksSale(row, p.tx.Schema()) {
-				p.unknownSales[p.layout.SaleHash(row)]++
-			}
+		if !p.gate.UseSale(row, p.tx.Schema()) && p.layout.HasCustomer(row) {
+			p.unknownSales[p.layout.SaleHash(row)]++
 		}
 		return nil
 	})
@@ -33,7 +30,8 @@ func (p *planner) blockErasedSales() error {
 		return err
 	}
 	return p.eachFresh(func(n int, row schemas.Row, _ *engine.Meta) error {
-		if isSale(row) && p.layout.LacksCustomer(row) && p.gate.BlocksSale(row, p.tx.Schema()) {
+		if !p.layout.KindOf(row).HasID() && p.layout.LacksCustomer(row) &&
+			p.gate.BlocksSale(row, p.tx.Schema()) {
 			p.settle(n)
 		}
 		return nil

@@ -106,7 +106,7 @@ func (s *pass) run(
 
 // blocksOfPeriod returns the blocks that may hold rows of the file's days, or rows without a time.
 func (s *pass) blocksOfPeriod() []*engine.Block {
-	const day = 25 * 60 * 60
+	const day = records.LongestDay
 	period, st := s.in.period, s.tx.Base()
 	// The key index finds the repeated keys, so other blocks matter only for the rows that the file
 	// lacks, and for rows without a key.

@@ -82,6 +82,9 @@ func (s *pass) findPartners(r *record, loaded loadedRows) []int {
 	if s.src.batch && kind == records.Order {
 		kind = records.Day // a post adds a line to an order, unless an export has had the same one
 	}
+	if s.topLevel() == undatedOrder && s.exports == records.Rows && !s.layout.HasItem() {
+		kind = min(kind, records.Day) // nothing says which line of its group a single row changes
+	}
 	if kind == records.Key {
 		r.stored = s.rowsOfKey(r, loaded)
 	}

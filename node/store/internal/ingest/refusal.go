@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
@@ -22,6 +23,9 @@ var (
 	// ErrOtherSource means that the file contradicts the stored rows, as another till's file would.
 	// Source.System or Source.Replace settles it.
 	ErrOtherSource = errors.New("the file seems to come from another source")
+	// ErrUnnamedSource means that the table's other files name their sources. Source.System settles
+	// it.
+	ErrUnnamedSource = errors.New("the file's source is not named")
 	// ErrOlderFile means that the file is older than the table, and would undo later changes.
 	// Source.Replace settles it.
 	ErrOlderFile = errors.New("the file is older than the stored rows")
@@ -118,6 +122,13 @@ func (p *planner) checkDeclared(ctx context.Context) error {
 		return p.refuse(ErrUndeclared, "lacks %s that %s had%s", p.lackedText(),
 			p.filesOf(p.lacked), when)
 	}
+	// Without times, a group may as well be a patient or a branch, whose later rows are new.
+	if changed := p.corrected.count() + p.removed.count(); p.topLevel() == undatedOrder &&
+		changed > 0 {
+		return p.refuse(ErrUndeclared, "would replace %s of the same groups in %s; without a key "+
+			"or a time, its rows may be corrections or further rows", format.Count(changed, "row"),
+			p.filesOf(p.corrected, p.removed))
+	}
 	// The afternoon's sales may equal the morning's by chance.
 	if p.layout.Kind() != records.Day || p.sourcedPairs == 0 || p.fresh == 0 {
 		return nil
@@ -173,7 +184,7 @@ func (p *planner) checkNotOlder(ctx context.Context) error {
 // or later. Otherwise it returns an earlier day. A row that is dated after tomorrow does not count,
 // so that one wrong date does not make every file look old.
 func (p *planner) newestDay(ctx context.Context) (int64, error) {
-	const day = 25 * 60 * 60
+	const day = records.LongestDay
 	last := p.in.period.last
 	limit := max(float64(p.now+day), last)
 	newest := records.NoDay
@@ -222,13 +233,17 @@ func (p *planner) filesOf(sets ...rowSet) string {
 		}
 	}
 	r := st.FindImport(func(r *engine.ImportRecord) bool { return r.Order == newest })
-	switch {
-	case r == nil:
+	if r == nil {
 		return "earlier files"
-	case len(files) > 1:
-		return r.File + " and " + format.Count(len(files)-1, "earlier file")
 	}
-	return r.File
+	name := r.File
+	if name == p.src.Name {
+		name += " of " + r.Time.UTC().Format(time.DateOnly)
+	}
+	if len(files) > 1 {
+		name += " and " + format.Count(len(files)-1, "earlier file")
+	}
+	return name
 }
 
 func (p *planner) refuse(kind error, text string, args ...any) error {

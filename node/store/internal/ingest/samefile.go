@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -98,28 +99,56 @@ func (p *planner) checkSameSource() error {
 	if _, foreign := p.rowsOfEarlier(); foreign == 0 {
 		return nil
 	}
-	return p.refuse(importlog.ImportedBefore, "was already imported as %s, for another source; "+
-		"run choir data delete %s, then import it again", p.earlier.File, p.earlier.ID)
+	return p.refuseRepeat("for another source")
+}
+
+func (p *planner) refuseRepeat(why string) error {
+	err := p.refuse(importlog.ImportedBefore, "was already imported as %s, %s", p.earlier.File, why)
+	return usererr.WithHint(err, "run choir data delete "+p.earlier.ID+", then import it again")
+}
+
+// checkSourceNamed refuses a file without a source if all earlier files had one, because it is
+// probably a further file of one of them.
+func (p *planner) checkSourceNamed() error {
+	if p.source != records.DefaultSource || p.earlier != nil {
+		return nil
+	}
+	var named *engine.ImportRecord
+	for _, r := range p.tx.Base().Imports {
+		switch {
+		case r.Open || r.Feedback:
+		case r.Source == "":
+			return nil
+		default:
+			named = r
+		}
+	}
+	if named == nil {
+		return nil
+	}
+	err := p.refuse(ErrUnnamedSource, "names no source, but all earlier files do, such as %q",
+		named.Source)
+	return usererr.WithHint(err, "pass --source with the name of the file's till or system")
 }
 
 // checkSameRows refuses a file that was imported before, and now yields rows that are not
 // recognised as versions of those. Its format options, or the table's, must have changed.
 func (p *planner) checkSameRows() error {
-	if p.earlier == nil || p.fresh == 0 {
-		return nil
-	}
-	explained := p.pairs + p.in.total() - p.in.count + p.gate.Expired + p.removed.count()
-	if rows, _ := p.rowsOfEarlier(); explained >= rows {
+	if p.earlier == nil || p.fresh == 0 || p.meetsAllOfEarlier() {
 		return nil
 	}
 	why := "with the table's current format options"
 	if p.src.hasNewSettings(p.earlier) {
 		why = "with these flags"
 	}
-	return p.refuse(importlog.ImportedBefore, "was already imported as %s, but %s it yields other "+
-		"rows, which cannot replace the stored ones; run choir data delete %s, then import it "+
-		"again",
-		p.earlier.File, why, p.earlier.ID)
+	return p.refuseRepeat("but " + why + " it yields other rows, which cannot replace the " +
+		"stored ones")
+}
+
+// meetsAllOfEarlier reports whether the file accounts for as many rows as its earlier import has.
+func (p *planner) meetsAllOfEarlier() bool {
+	rows, _ := p.rowsOfEarlier()
+	return p.pairs+p.in.total()-p.in.count+p.gate.Expired+p.removed.count() >= rows
 }
 
 // dropRemovedSince keeps a repeated file from bringing back the rows that a later file has removed.
@@ -127,10 +156,13 @@ func (p *planner) dropRemovedSince() error {
 	if !p.repeat || p.earlier == nil || p.earlier.Lost > 0 {
 		return nil
 	}
-	later := p.tx.Base().FindImport(func(r *engine.ImportRecord) bool {
-		return r.Order > p.earlier.Order && r.Removes && records.SourceOf(r.Source) == p.source
+	remover := p.tx.Base().FindImport(func(r *engine.ImportRecord) bool {
+		return r.Order != p.earlier.Order && r.RemovedBefore > p.earlier.Order &&
+			records.SourceOf(r.Source) == p.source
 	})
-	if later == nil {
+	// Before version 7, a file replaced lines in place, and left no record of that.
+	replaced := !p.earlier.Sourced && p.tx.Schema().ReplaceGroups && !p.meetsAllOfEarlier()
+	if remover == nil && !replaced {
 		return nil
 	}
 	return p.eachFresh(func(n int, _ schemas.Row, _ *engine.Meta) error {

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
 )
@@ -100,7 +101,9 @@ func TestOtherFlagsCorrectAFileOrNameTheFix(t *testing.T) {
 			must(t, err)
 			if len(keys) != 1 {
 				_, err := visit(t, s, c.then, 1, c.at)
-				if !strings.Contains(fmt.Sprint(err), "choir data delete "+first.Import.ID) {
+				var hinted *usererr.Hinted
+				if !errors.As(err, &hinted) ||
+					!strings.Contains(hinted.Hint, "choir data delete "+first.Import.ID) {
 					t.Fatalf("%s with keys %v: %v", c.at, keys, err)
 				}
 				_, err = s.Delete(first.Import.ID)

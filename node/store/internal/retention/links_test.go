@@ -152,8 +152,10 @@ func (s *shop) admitted(t *table.Table, source records.Source, texts string) str
 	for _, text := range strings.Fields(texts) {
 		line := s.line(t.Schema(), text)
 		admit := gate.Admit(line.Row, line.Aliases, forget.Exact)
-		if !layout.Of(line.Row).Kind.HasID() && (!admit || !layout.HasCustomer(line.Row)) {
-			admit = !gate.BlocksSale(line.Row, t.Schema()) && admit
+		if !admit {
+			gate.UseSale(line.Row, t.Schema())
+		} else if !layout.Of(line.Row).Kind.HasID() && !layout.HasCustomer(line.Row) {
+			admit = !gate.BlocksSale(line.Row, t.Schema())
 		}
 		if admit {
 			kept = append(kept, text)

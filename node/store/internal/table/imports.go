@@ -52,7 +52,11 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 	}
 	tx.Destroy()
 	tx.SetErasure(true)
-	d := &deletion{tx: tx, of: r, byID: engine.ImportsByID(tx.Base().Imports), result: r.Public()}
+	d := &deletion{tx: tx, of: r, byID: engine.ImportsByID(tx.Base().Imports), result: r.Public(),
+		byOrder: map[uint64]*engine.ImportRecord{}}
+	for _, other := range tx.Base().Imports {
+		d.byOrder[other.Order] = other
+	}
 	err = d.releaseRows()
 	if err == nil {
 		tx.DropImport(r.ID)
@@ -69,11 +73,12 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 
 // deletion takes one import out of the origins of all rows.
 type deletion struct {
-	tx     *Tx
-	of     *engine.ImportRecord
-	byID   map[string]*engine.ImportRecord
-	result engine.Import
-	rows   engine.Rows
+	tx      *Tx
+	of      *engine.ImportRecord
+	byID    map[string]*engine.ImportRecord
+	byOrder map[uint64]*engine.ImportRecord
+	result  engine.Import
+	rows    engine.Rows
 }
 
 // releaseRows leaves only blocks to the import that can be dropped whole.
@@ -134,12 +139,16 @@ func (d *deletion) releaseBlock(b *engine.Block) error {
 	}
 	origins := map[engine.Origin]engine.Origin{}
 	for origin, imports := range remaining {
-		origins[origin] = engine.WithImports(origin.Source(), imports, heir.Order)
+		origins[origin] = engine.WithImports(d.sourceAfter(origin, imports), imports, heir.Order)
 	}
 	d.rows.DeleteFunc(func(i int) bool {
 		m := &d.rows.Meta[i]
 		stays := len(remaining[engine.OriginOf(m)]) > 0
 		engine.SetOrigin(m, origins[engine.OriginOf(m)])
+		if own {
+			// Only the feedback import has these.
+			*m = engine.WithFeedbackKey(*m, engine.FeedbackKey{})
+		}
 		switch {
 		case m.Hidden != 0:
 		case own && stays:
@@ -150,7 +159,7 @@ func (d *deletion) releaseBlock(b *engine.Block) error {
 		return !stays
 	})
 	save := d.tx.Rewrite
-	if d.rows.Len() == b.Len() {
+	if d.rows.Len() == b.Len() && !(own && d.of.Feedback) {
 		save = d.tx.Hide
 	}
 	if err := save(&d.rows); err != nil || !own {
@@ -163,6 +172,17 @@ func (d *deletion) releaseBlock(b *engine.Block) error {
 	to.GroupsByPeriod = to.GroupsByPeriod || d.of.GroupsByPeriod
 	to.UnstableSplit = to.UnstableSplit || hasUnstableSplit(d.of)
 	return nil
+}
+
+// sourceAfter returns the source of a row that only the given imports keep. A row that was loose
+// before the deleted file repeated it becomes loose again.
+func (d *deletion) sourceAfter(origin engine.Origin, imports []uint64) records.Source {
+	for _, order := range imports {
+		if r := d.byOrder[order]; r == nil || r.Sourced {
+			return origin.Source()
+		}
+	}
+	return records.Loose
 }
 
 // dropUnusedImports removes those of the given imports that have no row left, and contained none of

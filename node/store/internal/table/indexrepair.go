@@ -113,7 +113,9 @@ func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
 			if !ok {
 				return nil
 			}
-			e := keyindex.Entry{Key: key, Place: b.Place, First: rows.Meta[i].FirstSeen}
+			m := &rows.Meta[i]
+			key = IndexKey(key, engine.OriginOf(m).Source())
+			e := keyindex.Entry{Key: key, Place: b.Place, First: m.FirstSeen}
 			return addEntry(entries, e, fromRow)
 		})
 	}

@@ -119,7 +119,7 @@ func sortedRecords(set map[records.Record]bool) []records.Record {
 
 // periodOfOrders returns a test for the blocks that may hold the orders of the given rows.
 func periodOfOrders(layout *records.Layout, rows []schemas.Row) func(engine.TimeRange) bool {
-	const day = 25 * 60 * 60
+	const day = records.LongestDay
 	first := math.Inf(1)
 	last := math.Inf(-1)
 	undated := false

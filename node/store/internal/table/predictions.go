@@ -70,7 +70,7 @@ func (pass *RowPass) spareRemainingLines(
 		return nil
 	}
 	blocks := slices.DeleteFunc(pass.Blocks(), func(b *engine.Block) bool {
-		return !b.Times().MayOverlap(first-longestDay, last+longestDay)
+		return !b.Times().MayOverlap(first-records.LongestDay, last+records.LongestDay)
 	})
 	err := pass.EachBlock(blocks, func(_ *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {

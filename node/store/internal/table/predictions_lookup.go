@@ -14,9 +14,6 @@ import (
 // besides those with open rows. Reading all blocks for every request would stall the table.
 const recentBlocks = 64
 
-// longestDay is the length of the day on which the clocks go back, in seconds.
-const longestDay = 25 * 60 * 60
-
 // NewMatcher returns a matcher for the prediction log of a table, given a function that reads the
 // table's values.
 func NewMatcher(s *schemas.Schema, value func(name string) ([]byte, error)) *predictionlog.Matcher {
@@ -115,7 +112,7 @@ func eachLineNear(
 	}
 	mayHold := func(n int, b *engine.Block) bool {
 		for _, at := range days {
-			if b.Times().MayOverlap(at-longestDay, at+longestDay) {
+			if b.Times().MayOverlap(at-records.LongestDay, at+records.LongestDay) {
 				return true
 			}
 		}

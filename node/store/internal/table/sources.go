@@ -80,8 +80,8 @@ func (s Sources) Meeting(source records.Source) []records.Source {
 }
 
 // IndexKey returns the entry of the key index that locates a source's row with a key. Loose rows
-// and those of the default source share the key's own entry, which also holds the first period for
-// all sources. The entries of one key differ only in their last bits, so they lie on the same page.
+// and those of the default source share the key's own entry. The entries of one key differ only in
+// their last bits, so they lie on the same page.
 func IndexKey(key keyindex.Key, source records.Source) keyindex.Key {
 	if source > records.DefaultSource {
 		key.Low ^= uint32(source)

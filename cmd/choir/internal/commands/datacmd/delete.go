@@ -27,7 +27,8 @@ type deleteCommand struct {
 func (deleteCommand) Help() string {
 	return `Destroys the rows that no other import contained, and their encryption key, so that any
 remnants on the disk, or in a copy of the disk, are unreadable. Earlier backups still contain the
-rows. Rows that the import changed or removed are not restored.
+rows. Rows that the import changed or removed are not restored. Before version 7, choir did not
+record that a later file repeated a row; import such a file again to restore its rows.
 
 Example: choir data delete 3f9a01bc --yes`
 }

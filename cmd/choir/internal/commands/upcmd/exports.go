@@ -24,8 +24,9 @@ func (had importState) newExports(s *shop) records.Exports {
 func (j *folderJob) checkExports() error {
 	for _, s := range j.shopsFile.Shops {
 		if s.Exports == records.Complete && j.privacy.Protects() {
-			return usererr.WithHint(fmt.Errorf("shop %s has exports: complete, but %s is private: %w",
-				s.Name, j.file, errCompleteExports),
+			return usererr.WithHint(
+				fmt.Errorf("shop %s has exports: complete, but %s is private: %w",
+					s.Name, j.file, errCompleteExports),
 				"set exports to orders or rows in "+j.folder.Path(shopsfile.Name))
 		}
 	}
@@ -54,6 +55,7 @@ func (j *folderJob) conflictHint(s *shop, err error) error {
 func (j *folderJob) pendingExportsWarning(s *shop) error {
 	err := fmt.Errorf("shop %s: exports: %s in %s takes effect when choir up next imports %s",
 		j.subject(s), s.Exports, shopsfile.Name, s.File)
-	return usererr.WithHint(err, fmt.Sprintf("for other files, pass --exports %s to choir data import",
-		s.Exports))
+	return usererr.WithHint(err,
+		fmt.Sprintf("for other files, pass --exports %s to choir data import",
+			s.Exports))
 }

@@ -81,8 +81,9 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	case err != nil:
 		return err
 	case c.Exports == string(records.Complete) && stated.Policy.Protect == fedavg.ProtectExample:
-		return usererr.WithHint(fmt.Errorf("--exports complete cannot be used with a private job: %w",
-			errCompleteExports), "pass --exports orders or --exports rows")
+		return usererr.WithHint(
+			fmt.Errorf("--exports complete cannot be used with a private job: %w",
+				errCompleteExports), "pass --exports orders or --exports rows")
 	case c.DryRun && c.JSON():
 		return cli.PrintJSON(t.Out, stated)
 	case c.DryRun:

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
@@ -23,7 +25,6 @@ import (
 	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/seal"
-	"google.golang.org/grpc/codes"
 )
 
 const nodeConfigTemplate = `# Configuration of a shop's node, for choir %s or choir node --config.

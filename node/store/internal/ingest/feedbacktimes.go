@@ -1,0 +1,78 @@
+package ingest
+
+import (
+	"context"
+	"slices"
+
+	"choir.example/internal/data/records"
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
+)
+
+// numberedLines is what a table without a key holds under one order number.
+type numberedLines struct {
+	lines       []records.Line // those of one day
+	severalDays bool
+}
+
+// dateByOrders gives a row with an order number but no time the time of its stored order, because
+// an order is found by its day. If the number occurs on several days, the row stays as it is.
+//
+// Order numbers have no index, so this reads the whole table if there is such a row.
+func dateByOrders(tx *table.Tx, rows []schemas.Row) error {
+	layout := records.NewLayout(tx.Schema())
+	if layout.Kind() != records.Order || !layout.HasTime() {
+		return nil
+	}
+	orders := map[uint64]*numberedLines{}
+	for _, row := range rows {
+		if number, ok := undatedNumber(layout, row); ok {
+			orders[number] = &numberedLines{}
+		}
+	}
+	if len(orders) == 0 {
+		return nil
+	}
+	collect := func(_ *engine.Block, block *engine.Rows, i int) error {
+		number, numbered := layout.Number(block.Row(i))
+		if o := orders[number]; numbered && o != nil && block.Meta[i].Hidden == 0 {
+			o.add(layout, records.Line{Row: block.Row(i), Aliases: block.Meta[i].Aliases})
+		}
+		return nil
+	}
+	if err := tx.EachRow(context.Background(), tx.Base().Blocks, collect); err != nil {
+		return err
+	}
+	for _, row := range rows {
+		number, ok := undatedNumber(layout, row)
+		if !ok || orders[number].severalDays {
+			continue
+		}
+		lines := orders[number].lines
+		if i := layout.Pair(records.Order, lines, []records.Line{{Row: row}})[0]; i >= 0 {
+			layout.TakeTime(row, lines[i].Row)
+		}
+	}
+	return nil
+}
+
+func undatedNumber(layout *records.Layout, row schemas.Row) (number uint64, ok bool) {
+	if _, dated := layout.Time(row); dated {
+		return 0, false
+	}
+	return layout.Number(row)
+}
+
+func (o *numberedLines) add(layout *records.Layout, line records.Line) {
+	at, dated := layout.Time(line.Row)
+	if !dated || o.severalDays {
+		return
+	}
+	if len(o.lines) > 0 {
+		first, _ := layout.Time(o.lines[0].Row)
+		o.severalDays = layout.Day(first) != layout.Day(at)
+	}
+	line.Row = slices.Clone(line.Row)
+	o.lines = append(o.lines, line)
+}
