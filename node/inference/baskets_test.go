@@ -119,7 +119,7 @@ func (s *basketShop) restart() {
 func (s *basketShop) load(sales string) (importID string) {
 	s.t.Helper()
 	done, err := s.deps.Tables.Main().Import(s.t.Context(), strings.NewReader(s.header+sales),
-		store.Source{Name: "sales.csv"})
+		store.Source{Name: "sales.csv", Exports: store.ExportsRows})
 	s.must(err)
 	return done.Import.ID
 }

@@ -89,7 +89,8 @@ func TestFollowingEqualsLoading(t *testing.T) {
 			file += fmt.Sprintf("%d,%s,c%d,T%d,%d\n", id, at, id%50, rng.IntN(2), rng.IntN(2))
 		}
 		if step%6 == 0 {
-			storetest.Import(t, table, "", file)
+			storetest.ImportAs(t, table, store.Source{Exports: store.ExportsRows, Replace: true},
+				file)
 		} else if _, err := table.Append(t.Context(), strings.NewReader(file),
 			store.Source{Name: "rows.csv"}, ""); err != nil {
 			t.Fatal(err)

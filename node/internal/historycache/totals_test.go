@@ -29,7 +29,7 @@ func TestTotalsFollowTheLines(t *testing.T) {
 	file := func(lines ...string) string {
 		return "at,customer,item,n\n2024-01-" + strings.Join(lines, "\n2024-01-")
 	}
-	add := func(lines ...string) { storetest.Import(t, table, "", file(lines...)) }
+	add := func(lines ...string) { storetest.ImportAs(t, table, store.Source{}, file(lines...)) }
 	want := func(after, want string) uint64 {
 		t.Helper()
 		sums, err := l.Totals()

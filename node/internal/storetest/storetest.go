@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
@@ -54,11 +55,19 @@ func Fill(t testing.TB, s *store.Store, n int) *store.Store {
 	return s
 }
 
-// Import imports CSV text into one split.
+// Import adds CSV text to one split, as an export of new and changed rows that need not be
+// plausible.
 func Import(t testing.TB, s *store.Store, part store.Part, csv string) {
 	t.Helper()
-	_, err := s.Import(t.Context(), strings.NewReader(csv), store.Source{Name: "good.csv", Part: part})
-	if err != nil {
+	ImportAs(t, s, store.Source{Part: part, Exports: store.ExportsRows,
+		CSV: readers.CSV{AsIs: true}}, csv)
+}
+
+// ImportAs imports CSV text with the given flags.
+func ImportAs(t testing.TB, s *store.Store, src store.Source, csv string) {
+	t.Helper()
+	src.Name = "good.csv"
+	if _, err := s.Import(t.Context(), strings.NewReader(csv), src); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -56,7 +56,7 @@ func TestATableGainsHistory(t *testing.T) {
 			offered := nodetest.Payments(t, slices.Concat(c.both, c.gained)...)
 			table, err := tables.SetSchema("", first)
 			noError(t, err)
-			storetest.Import(t, table, store.Train, payments(40))
+			storetest.ImportAs(t, table, store.Source{Part: store.Train}, payments(40))
 			job, changes := offered.WithoutKeys(), changesFor(tables, offered)
 			if why := store.Misfit(table.Schema(), job); !strings.Contains(why, "--accept") ||
 				!strings.Contains(fmt.Sprint(changes), "predictions can reveal") {
@@ -71,7 +71,7 @@ func TestATableGainsHistory(t *testing.T) {
 			}
 			lookup := new(historycache.Cache).Lookup(table, job)
 			noError(t, lookup.With(func(*history.Index) {}))
-			storetest.Import(t, table, store.Train, payments(c.rows))
+			storetest.ImportAs(t, table, store.Source{Part: store.Train}, payments(c.rows))
 			storetest.WantRows(t, table, c.rows)
 			rows, err := table.RowsAs(job, store.Train)
 			noError(t, err)

@@ -26,7 +26,7 @@ func TestPrivateJobsObeyTheTablesSchema(t *testing.T) {
 	b.refuses(b.on(0, 0), "remove splitBy")
 	own.LabelDelay, own.Columns[len(own.Columns)-2].Inherit = "1d", true
 	b.ok(b.store.SetSchema(own))
-	b.refuses(b.on(0, 0), "must be protected together")
+	b.refuses(b.on(0, 0), "the rows of a group depend on each other")
 }
 
 func TestQueriesOfTheLabelSkipWaitingRows(t *testing.T) {

@@ -364,7 +364,7 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 	b := newPrivateTrainer(t, 300, .5)
 	deal := func(rows int, shares store.Shares) {
 		_, err := b.store.Import(t.Context(), strings.NewReader(nodetest.CSV(rows)),
-			store.Source{Name: "dealt.csv", Shares: shares})
+			store.Source{Name: "dealt.csv", Exports: store.ExportsRows, Shares: shares})
 		b.ok(err)
 	}
 	deal(100, store.Shares{Train: 80, Validation: 20})

@@ -27,7 +27,7 @@ func CheckStopped(ctx context.Context, dir string) error {
 		return nil
 	}
 	_ = control.Close() // it has sent nothing
-	return usererr.WithHint(errors.New("the node is already running in another process"),
+	return usererr.WithHint(fmt.Errorf("%s: the node is already running in another process", dir),
 		"stop that process first")
 }
 

@@ -149,8 +149,8 @@ func (d *deployment) finishAddressChange(
 	// operatorClient may have succeeded anyway, by reaching one of the others. So check for this
 	// case here too.
 	if len(f.Addresses) > 1 && cfg.Address != was {
-		return fmt.Errorf("coordinator %s cannot move to %s; the address can change only if the "+
-			"federation has a single coordinator", cfg.Name, cfg.Address)
+		return fmt.Errorf("coordinator %s cannot move to %s; a coordinator can change its "+
+			"address only if it is the federation's only coordinator", cfg.Name, cfg.Address)
 	}
 	if opened {
 		err = setKeys(d.folder.CoordinatorConfig(),
