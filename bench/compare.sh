@@ -73,7 +73,7 @@ export CHOIR_BENCH_PYTHON=$ort_env/bin/python OPENBLAS_NUM_THREADS=1 OMP_NUM_THR
 # directory PACKAGE: where its tests expect to run.
 directory() {
   case $1 in
-  kernel) echo ../model/kernel ;;
+  kernel) echo ../internal/kernel ;;
   importer | classic) echo "../model/internal/$1" ;;
   *) echo "../$1" ;;
   esac

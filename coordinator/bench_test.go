@@ -22,7 +22,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/blob"
-	"choir.example/model/codec"
+	"choir.example/internal/encoding/codec"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

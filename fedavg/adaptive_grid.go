@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"math"
 
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/codec"
 )
 
 // CodecAdaptive is the value of Compression.Codec that adapts the quantisation grid in each round

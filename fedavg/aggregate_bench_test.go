@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"testing"
 
-	"choir.example/model/codec"
-	"choir.example/model/kernel"
+	"choir.example/internal/encoding/codec"
+	"choir.example/internal/kernel"
 )
 
 // BenchmarkAggregate measures how many bytes of input one core aggregates per second. The input is

@@ -7,9 +7,9 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/codec"
 )
 
 // Algorithm holds everything that the nodes and the server must agree on to train a model. It

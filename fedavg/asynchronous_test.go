@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/encoding/codec"
 	"choir.example/model"
-	"choir.example/model/codec"
 )
 
 // buffered returns a buffer of updates, each with its staleness discount, quantised with a step

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/encoding/codec"
 	"choir.example/model"
-	"choir.example/model/codec"
 )
 
 // BenchmarkClient measures computing an update on a node and adding it to a sum, for two models.

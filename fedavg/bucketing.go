@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 
 	"choir.example/internal/config/setting"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Bucketing is a robust aggregation rule that groups the nodes' vectors into small random buckets,

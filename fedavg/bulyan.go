@@ -1,6 +1,6 @@
 package fedavg
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // Bulyan is a robust aggregation rule (El Mhamdi et al. 2018, "The Hidden Vulnerability of
 // Distributed Learning in Byzantium", §4). Given n vectors, of which up to f are Byzantine, it

@@ -4,12 +4,12 @@ import (
 	"math"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/codec"
-	"choir.example/model/kernel"
 )
 
 // With protect: node, every update has weight one and a norm of at most mechanism.ClipSteps. The

@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/codec"
-	"choir.example/model/kernel"
 )
 
 // Client is the node side of an Algorithm. It computes an update from the global model and the

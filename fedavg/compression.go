@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/family"
 	"choir.example/model"
-	"choir.example/model/codec"
 )
 
 // Compression configures how deltas are quantised to integers.

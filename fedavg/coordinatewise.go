@@ -1,6 +1,6 @@
 package fedavg
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // forEachTile splits the vectors into blocks of kernel.Lanes coordinates, and calls f for each
 // block in order. f receives:

@@ -3,7 +3,7 @@ package fedavg
 import (
 	"math"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // exactBlocks is the number of blocks of kernel.DotColumns coordinates that can be summed in an

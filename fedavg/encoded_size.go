@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/job/family"
-	"choir.example/model/codec"
 )
 
 // Bytes returns the encoded size of the update's numbers. This is the part of a payload that grows

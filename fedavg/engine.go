@@ -6,8 +6,8 @@ import (
 
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 // trainEngine runs a client's local training, either with choir's built-in trainer or with an

@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"choir.example/internal/encoding/raw"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 // A Trainer is an external program that trains a model in place of choir's built-in training. It

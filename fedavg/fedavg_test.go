@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/codec"
+	"choir.example/internal/encoding/codec"
 )
 
 // serverStep applies FedAvg's server step to a sum that was quantised with the given step size.

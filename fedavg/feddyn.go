@@ -1,6 +1,6 @@
 package fedavg
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // FedDyn is a strategy that adds a regulariser to each node's loss, so that the nodes' optima
 // converge to the global optimum (Acar et al. 2021, "Federated Learning Based on Dynamic

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/encoding/intcodec"
-	"choir.example/model/codec"
 )
 
 // blockLength is the number of integers of a vector that are read or written at a time.

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol/device"
 	"choir.example/model"
-	"choir.example/model/codec"
 )
 
 // Payload is an update with its header: the message that a node signs.

@@ -4,8 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 // A stateMirror is a strategy whose server tracks the mean of the nodes' states, as in SCAFFOLD.

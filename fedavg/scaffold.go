@@ -3,7 +3,7 @@ package fedavg
 import (
 	"cmp"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Scaffold is a strategy that keeps nodes with non-IID data from drifting apart (Karimireddy et al.

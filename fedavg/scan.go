@@ -9,7 +9,7 @@ import (
 
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/encoding/raw"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Scan reads an encoded payload of the given size in bytes from r and validates it, like Decode

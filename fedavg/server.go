@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/kernel"
 	"choir.example/internal/platform/memory"
-	"choir.example/model/kernel"
 )
 
 // Counted holds the accepted updates of a round. It is the input of Algorithm.Combine.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/model"
-	"choir.example/model/codec"
 	"choir.example/model/task"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 // sharedNoiseLearner implements DP-SGD in which each node adds only a share of the noise. A node

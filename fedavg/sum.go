@@ -11,11 +11,11 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/trainermetrics"
+	"choir.example/internal/kernel"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
-	"choir.example/model/codec"
-	"choir.example/model/kernel"
 	"choir.example/model/task"
 )
 

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/codec"
 )
 
 // twoNodes returns the updates of two nodes, with three coordinates each. Node a trained on 2

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // Distilling returns the same network with a loss that accepts soft targets (see [Network.Soften]).

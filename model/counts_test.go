@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/kernel"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/kernel"
 )
 
 // recommender returns a network for six items and a history length of two.

@@ -7,10 +7,10 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/model/codec"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 )

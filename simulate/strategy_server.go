@@ -10,8 +10,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/trainer"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 // externalStrategy is a strategy whose server side is the user's program. In each round the engine

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"runtime"
 
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 // benchCase is a workload whose instructions are counted. Its prepare function sets the workload up

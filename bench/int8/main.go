@@ -30,9 +30,9 @@ import (
 	"syscall"
 	"time"
 
+	"choir.example/internal/kernel"
 	"choir.example/internal/textencoder"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/coordinator/web"
-	"choir.example/internal/auditreport"
 	"choir.example/internal/testutil/tier"
 
 	"github.com/chromedp/chromedp"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/auditreport"
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )

@@ -20,10 +20,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/kernel"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/model/kernel"
 	"choir.example/privacy/seal"
 )
 

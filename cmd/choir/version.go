@@ -6,8 +6,8 @@ import (
 	"runtime/debug"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/kernel"
 	"choir.example/internal/protocol"
-	"choir.example/model/kernel"
 )
 
 // release and commit are set by the linker in release builds, as in -X main.release=v1.2.3.

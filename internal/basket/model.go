@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Weights are the weights of a mixture's signals. Each signal sums to 1 over all items, unless it

@@ -29,7 +29,7 @@
 //     (internal/eval/review).
 //   - A node rejects a release at 3 standard errors. While an earlier rejection is in force, 1 is
 //     enough (node/internal/acceptance).
-//   - `choir try` selects a node's local model at 1 standard error (internal/workflow/tryout).
+//   - `choir try` selects a node's local model at 1 standard error (cmd/choir/internal/workflow/tryout).
 //
 // Other decisions use other significance tests:
 //

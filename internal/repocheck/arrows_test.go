@@ -41,7 +41,7 @@ var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}
 
 // workflows is the directory of the packages that implement commands. It is under internal but is
 // not shared: only the commands may import it.
-const workflows = "internal/workflow"
+const workflows = "cmd/choir/internal/workflow"
 
 // evalCore is the package of metrics and statistical tests. Unlike its subpackages, it is in a
 // lower layer than model, the same as internal/data. Any package that may import model may import
@@ -55,23 +55,23 @@ func sharedAnd(more ...string) []string { return slices.Concat(shared, more) }
 // Any package that may import model may also import internal/data. docs/internals/packages.md
 // describes the layers; change both together.
 var layers = map[string][]string{
-	"proto":          {},
-	"privacy":        {},
-	"privacy/seal":   {},
-	"privacy/dp":     {},
-	"privacy/secagg": {},
-	"privacy/audit":  {"privacy"},
-	"model/kernel":   {},
-	"model/codec":    {"model/kernel"},
-	"model/internal": {"model/kernel", "model/codec"},
-	"model":          {},
-	"model/data":     {"model/internal", "model/kernel", "model/codec"},
-	"model/predict":  {"model", "internal/predict/predictor", "internal/textencoder"},
-	"fedavg":         {"model"},
+	"proto":                   {},
+	"privacy":                 {},
+	"privacy/seal":            {},
+	"privacy/dp":              {},
+	"privacy/secagg":          {},
+	"privacy/audit":           {"privacy"},
+	"internal/kernel":         {},
+	"internal/encoding/codec": {"internal/kernel"},
+	"model/internal":          {"internal/kernel", "internal/encoding/codec"},
+	"model":                   {},
+	"model/data":              {"model/internal", "internal/kernel", "internal/encoding/codec"},
+	"model/predict":           {"model", "internal/predict/predictor", "internal/textencoder"},
+	"fedavg":                  {"model"},
 
-	"internal/basket": {"internal/data", evalCore, "model/kernel", "model/codec"},
+	"internal/basket": {"internal/data", evalCore, "internal/kernel", "internal/encoding/codec"},
 
-	"internal/data": {"model/kernel", "model/codec"},
+	"internal/data": {"internal/kernel", "internal/encoding/codec"},
 	"internal/eval": {"model", "fedavg", "internal/job", "internal/predict/personal", "privacy",
 		"proto"},
 	"internal/job": {"model", "fedavg", "internal/eval", "internal/predict/personal", "privacy/dp",
@@ -90,11 +90,11 @@ var layers = map[string][]string{
 	"internal/present/runs": shared,
 
 	// These two workflows do not run a federation.
-	"internal/workflow/modelcompress": sharedAnd("coordinator/state"),
-	"internal/workflow/parity":        {"model", "internal/predict"},
+	"cmd/choir/internal/workflow/modelcompress": sharedAnd("coordinator/state"),
+	"cmd/choir/internal/workflow/parity":        {"model", "internal/predict"},
 
 	"internal/alerts": shared,
-	"internal/auditreport": {"internal/job", "internal/present", "model", "fedavg", "privacy",
+	"cmd/choir/internal/auditreport": {"internal/job", "internal/present", "model", "fedavg", "privacy",
 		"proto"},
 	"internal/testutil/audittest": {"internal/job", "model", "fedavg", "privacy"},
 	"internal/testutil/browsing":  {"internal/data", "model"},
@@ -106,22 +106,22 @@ var layers = map[string][]string{
 	"node/store":           {"internal", "model", "privacy"},
 	"node/inference": sharedAnd("node/store", "node/internal/historycache",
 		"node/internal/httptoken", "node/internal/openai", "node/internal/recorder"),
-	"node/internal":      sharedAnd("node/store", "node/inference"),
-	"node":               shared,
-	"simulate/attack":    {},
-	"simulate/partition": {"model"},
-	"simulate/dataset":   {"model", "simulate/partition"},
-	"simulate/recount":   shared, // checks coordinators and nodes without importing them
-	"simulate":           sharedAnd("coordinator", "node"),
-	"cmd/choir":          sharedAnd("coordinator", "node", "simulate"),
-	"cmd/libchoir":       sharedAnd("node"),
-	"web":                {"model", "internal/predict/predictor", "internal/textencoder"},
-	"bench":              {"model"},
-	"bench/int8":         {"model", "internal/textencoder"},
-	"examples":           sharedAnd("coordinator", "node", "simulate"),
-	"live":               {},
+	"node/internal":             sharedAnd("node/store", "node/inference"),
+	"node":                      shared,
+	"simulate/attack":           {},
+	"simulate/partition":        {"model"},
+	"simulate/dataset":          {"model", "simulate/partition"},
+	"simulate/internal/recount": shared, // checks coordinators and nodes without importing them
+	"simulate":                  sharedAnd("coordinator", "node"),
+	"cmd/choir":                 sharedAnd("coordinator", "node", "simulate"),
+	"cmd/libchoir":              sharedAnd("node"),
+	"web":                       {"model", "internal/predict/predictor", "internal/textencoder"},
+	"bench":                     {"model"},
+	"bench/int8":                {"model", "internal/textencoder"},
+	"examples":                  sharedAnd("coordinator", "node", "simulate"),
+	"live":                      {},
 
-	storeEngine:                     {"internal", "model/kernel", "model/codec", "privacy/seal"},
+	storeEngine:                     {"internal", "internal/kernel", "internal/encoding/codec", "privacy/seal"},
 	storeTable:                      storeLayer(storeEngine),
 	"node/store/internal/ingest":    storeLayer(storeEngine, storeTable),
 	"node/store/internal/retention": storeLayer(storeEngine, storeTable),
@@ -160,18 +160,18 @@ var dataPackages = []string{
 // longest matching name applies. This keeps file readers out of code that needs only a schema.
 // Coordinators need readers for a job's public and validation sets.
 var highestData = map[string]string{
-	"coordinator":                "internal/data/readers",
-	"coordinator/state":          "internal/data/validate",
-	"fedavg":                     "internal/data/schemas",
-	"internal":                   "internal/data/validate",
-	"internal/data/datatest":     "internal/data/samples",
-	"internal/predict/predictor": "internal/data/schemas",
-	"internal/workflow":          "model/data",
-	"model":                      "internal/data/schemas",
-	"model/recommend":            "internal/data/datasets",
-	"node/store/internal/forget": "internal/data/validate",
-	storeEngine:                  "internal/data/validate",
-	"web":                        "internal/data/schemas",
+	"coordinator":                 "internal/data/readers",
+	"coordinator/state":           "internal/data/validate",
+	"fedavg":                      "internal/data/schemas",
+	"internal":                    "internal/data/validate",
+	"internal/data/datatest":      "internal/data/samples",
+	"internal/predict/predictor":  "internal/data/schemas",
+	"cmd/choir/internal/workflow": "model/data",
+	"model":                       "internal/data/schemas",
+	"model/recommend":             "internal/data/datasets",
+	"node/store/internal/forget":  "internal/data/validate",
+	storeEngine:                   "internal/data/validate",
+	"web":                         "internal/data/schemas",
 }
 
 // wrapperUsers lists the packages that may import model/data, because public structs use its Format
@@ -196,11 +196,11 @@ var contained = map[string][]string{
 	"github.com/rivo/uniseg":         {"internal/textencoder/tokens", "cmd/choir/internal/cli"},
 	"golang.org/x/mod":               {"privacy/audit"},
 	"golang.org/x/net/idna":          {"internal/present/names"},
-	"golang.org/x/sys":               {"model/kernel", "privacy/seal", "internal/platform/...", "internal/encoding/blob"},
-	"golang.org/x/sys/cpu":           {"model/kernel", "internal/encoding/blob"},
+	"golang.org/x/sys":               {"internal/kernel", "privacy/seal", "internal/platform/...", "internal/encoding/blob"},
+	"golang.org/x/sys/cpu":           {"internal/kernel", "internal/encoding/blob"},
 	"golang.org/x/time":              {"node/..."},
 	"golang.org/x/crypto":            {"privacy/seal", "privacy/secagg", "coordinator/internal/intake"},
-	"gonum.org/v1/gonum":             {"model/kernel", "simulate", evalCore},
+	"gonum.org/v1/gonum":             {"internal/kernel", "simulate", evalCore},
 	"github.com/alecthomas/kong":     {"cmd/choir", "cmd/choir/internal/commands/..."},
 	"github.com/schollz/progressbar": {"cmd/choir/internal/commands/...", "cmd/choir", "cmd/choir/internal/cli"},
 	"go.yaml.in/yaml":                {"internal/config/yamlfile"},
@@ -232,7 +232,7 @@ func TestArrows(t *testing.T) {
 		}
 		allowed := slices.Concat(base, layers[layer], []string{layer})
 		hasModel := slices.Contains(allowed, "model") ||
-			under(layer, "model") && layer != "model/kernel"
+			under(layer, "model") && layer != "internal/kernel"
 		if hasModel {
 			allowed = append(allowed, "internal/data", "internal/basket")
 		}

@@ -11,7 +11,7 @@ import (
 
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Convert converts a sentence-transformers model directory to choir's encoder file format. The same

@@ -17,7 +17,7 @@ import (
 
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/encoding/raw"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // reference is what testdata/make.py writes.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // network holds BERT's weights. Its slices point into the encoder file.

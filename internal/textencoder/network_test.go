@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // unplaced returns a random int8 network of one block, without position information for its tokens.

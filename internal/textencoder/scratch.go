@@ -3,7 +3,7 @@ package textencoder
 import (
 	"sync"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // chunkTokens is the number of tokens that the encoder processes at a time. The exception is the

@@ -7,7 +7,7 @@ import (
 
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // tensorReader reads tensors from a converted encoder file, and records the first error.

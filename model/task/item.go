@@ -9,8 +9,8 @@ import (
 	"strconv"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 )
 
 // nextItemTask is the task for a label of kind id: predicting a row owner's next item from their

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/privacy/audit"
-	"choir.example/simulate/recount"
+	"choir.example/simulate/internal/recount"
 )
 
 // audit exports the audit log and verifies it offline.

@@ -10,7 +10,7 @@ import (
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	"choir.example/simulate/federation"
-	"choir.example/simulate/recount"
+	"choir.example/simulate/internal/recount"
 )
 
 // countedRound returns a closed round with one update from each node, and the nodes' receipts.

@@ -24,8 +24,8 @@ import (
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
+	"choir.example/simulate/internal/recount"
 	"choir.example/simulate/partition"
-	"choir.example/simulate/recount"
 )
 
 // DemoConfig configures the demo.

@@ -22,7 +22,7 @@ import (
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/simulate/recount"
+	"choir.example/simulate/internal/recount"
 
 	"google.golang.org/protobuf/proto"
 )

@@ -20,7 +20,7 @@ import (
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate/recount"
+	"choir.example/simulate/internal/recount"
 )
 
 // shops is a federation in virtual time whose nodes serve predictions, each over its own simulated

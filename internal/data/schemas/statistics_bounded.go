@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/codec"
 )
 
 // Bounded holds statistics with bounded sensitivity, as differential privacy requires. One privacy

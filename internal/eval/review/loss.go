@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 	"choir.example/internal/job/family"
+	"choir.example/internal/kernel"
 	"choir.example/model"
-	"choir.example/model/kernel"
 	"choir.example/model/task"
 )
 

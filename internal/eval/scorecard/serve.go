@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/kernel"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/kernel"
 	"choir.example/model/task"
 )
 

@@ -7,8 +7,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/codec"
 	"choir.example/model"
-	"choir.example/model/codec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/codec"
 )
 
 // Under central noise, a device sends the means of its rows as one vector with the norm of an

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/encoding/codec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/codec"
 )
 
 // delta returns a random update with an RMS of 1. Its rows of 64 values differ in scale, which

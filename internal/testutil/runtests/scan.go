@@ -104,7 +104,7 @@ func (s *scanner) file(name string) error {
 
 // `emulated` matches the tests that CI runs only in its "arm" and "windows" stages. The ordinary
 // Linux build excludes these tests. The pattern is applied to strings of the form "FILE TESTNAME".
-var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64_test\.go|` +
+var emulated = regexp.MustCompile(`^(internal/kernel/\w+_arm64_test\.go|` +
 	`internal/platform/power/\w+_windows_test\.go|` +
 	`(node/store/internal/engine|privacy/seal)/\w+_windows_test\.go TestWindows)`)
 

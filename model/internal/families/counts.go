@@ -10,10 +10,10 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
+	"choir.example/internal/kernel"
 	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
-	"choir.example/model/kernel"
 )
 
 // Layer kinds for recommenders that use co-occurrence counts (how often items occur near each

@@ -8,7 +8,7 @@ import (
 
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // A model file stores either all tensors as float32, or the weights as int8. In an int8 file, each

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Int8Tensor is a tensor of a quantised model. Weights are symmetric int8 with one scale for each

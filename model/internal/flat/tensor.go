@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Tensor is a named part of the flat parameters.

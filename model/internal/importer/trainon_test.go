@@ -7,8 +7,8 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/nn"
-	"choir.example/model/kernel"
 )
 
 // The first graph contains BatchNorm, which mixes the rows of a batch in PyTorch. After import, it

@@ -3,7 +3,7 @@ package losses
 import (
 	"math"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // logitAdjusted is the softmax loss with the log of each class's frequency added to that class's

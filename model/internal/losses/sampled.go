@@ -1,6 +1,6 @@
 package losses
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // sampledSoftmax is the cross entropy of the chosen item among the sampled items (Jean et al. 2015,
 // §3). The paper corrects each score by the logarithm of its sampling probability. Here items are

@@ -1,6 +1,6 @@
 package losses
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // softLabels is softmax cross entropy whose target at each position is a probability for each class
 // rather than a single class. Distillation uses it to train a student on a teacher's predictions

@@ -3,8 +3,8 @@ package losses
 import (
 	"fmt"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // Softmax is the multi-class cross entropy loss, applied at every position of the output. A target

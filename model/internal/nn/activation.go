@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // activations holds the activation functions that can be fused into a layer. They can be applied in

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // add is a layer that sums its inputs, as in a residual connection (He et al. 2016, §3.2).

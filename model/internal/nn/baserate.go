@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/losses"
-	"choir.example/model/kernel"
 )
 
 // CheckBaseRate returns an error if StartAtBaseRate does not support the network's last layer.

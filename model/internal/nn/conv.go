@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // conv is a 2D convolution with square kernels: out = act(windows·W + b). The weights have the

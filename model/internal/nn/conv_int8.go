@@ -1,8 +1,8 @@
 package nn
 
 import (
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // convInt8 is a convolution layer with int8 weights. Each input image is quantised with a single

@@ -1,6 +1,6 @@
 package nn
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // A convolution is computed as a matrix product. Normally, each row of the product holds one
 // window's outputs, one per filter. If a layer has fewer filters than SIMD lanes, some lanes would

@@ -4,9 +4,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // dense is a fully connected layer. It computes out = act(in·W + b) over the last axis of its

@@ -1,9 +1,9 @@
 package nn
 
 import (
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // depthwise is a depthwise convolution: each channel has one filter, which reads only that channel.

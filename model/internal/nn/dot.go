@@ -3,8 +3,8 @@ package nn
 import (
 	"fmt"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // dot is a layer that computes the dot product of each vector in its first input with each vector

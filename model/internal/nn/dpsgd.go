@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"choir.example/internal/config/setting"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Private configures training with DP-SGD (Abadi et al. 2016, Algorithm 1). The privacy guarantee

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/losses"
-	"choir.example/model/kernel"
 )
 
 // Clipping shrinks the gradients of unlikely labels the most. As a result, DP-SGD underestimates

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/losses"
-	"choir.example/model/kernel"
 )
 
 // calibratedSum is clippedSum with calibrated clipping.

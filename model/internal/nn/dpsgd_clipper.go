@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // clipper sums clipped gradients for DP-SGD. It runs one forward and one backward pass over a chunk

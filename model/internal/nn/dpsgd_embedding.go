@@ -1,6 +1,6 @@
 package nn
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // tableReads records the lookups in an embedding table for one privacy unit (an example or a user).
 // It is used to compute the norm of the table's gradient (Li et al. 2022, §4).

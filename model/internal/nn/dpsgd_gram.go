@@ -3,7 +3,7 @@ package nn
 import (
 	"math"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Ghost clipping computes the norm of a gradient without computing the gradient itself. Let a_i be

@@ -1,8 +1,8 @@
 package nn
 
 import (
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // clippedLayer wraps a layer with the state that DP-SGD needs to clip its gradients. Its backward

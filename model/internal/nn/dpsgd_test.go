@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/kernel"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // privateSpecs returns networks that cover every kind of layer that DP-SGD supports, except

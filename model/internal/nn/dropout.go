@@ -2,9 +2,9 @@ package nn
 
 import (
 	"choir.example/internal/config/setting"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // dropout is a layer that zeroes a random fraction of its values during training, and scales up the

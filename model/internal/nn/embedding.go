@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // embedding is a layer that replaces each id with the corresponding vector (row) of an embedding

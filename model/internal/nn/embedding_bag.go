@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // embeddingBag is a layer that looks up the embeddings of a list (bag) of ids and pools them into

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // unclippableSpecs returns networks with the layers that DP-SGD supports only when they are frozen.

@@ -1,6 +1,6 @@
 package nn
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // gruCell is the gated recurrent unit (Cho et al. 2014). As in cuDNN and PyTorch, the reset gate is
 // applied after the matrix product. The output is:

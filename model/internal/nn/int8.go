@@ -1,8 +1,8 @@
 package nn
 
 import (
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // quantisable is implemented by layers that can compute in int8. Other layers, and layers whose

@@ -4,9 +4,9 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // layer is one operation in a network. A layer is stateless and may be shared; its buffers belong

@@ -1,8 +1,8 @@
 package nn
 
 import (
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // tableInt8 is a quantised embedding table. The values of a row are its int8 weights multiplied by

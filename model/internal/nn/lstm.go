@@ -1,6 +1,6 @@
 package nn
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // lstmCell is the LSTM cell with a forget gate (Gers, Schmidhuber and Cummins 2000). It computes
 // the input gate i, the output gate o, the forget gate f and the candidate g, and stores them in

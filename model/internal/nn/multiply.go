@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // multiply is a layer that multiplies two inputs elementwise. The second input may instead have one

@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // norm is a layer that normalises groups of channels to mean 0 and standard deviation 1, separately

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/setting"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Optimiser configures how gradients update the parameters. The zero value is plain SGD, which

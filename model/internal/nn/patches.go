@@ -1,6 +1,6 @@
 package nn
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // patchGrid describes the windows of a convolution. A window is the image patch under one position
 // of a square kernel. It may cover only some of the image's channels. The windows are used as the

@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // pool holds the geometry shared by max pooling and average pooling over square windows. As in

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/packed"
-	"choir.example/model/kernel"
 )
 
 // Predictor computes a network's outputs. It is safe for concurrent use. After the first

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // TestPackedPredictor compares packed layers with unpacked layers, which other tests check against

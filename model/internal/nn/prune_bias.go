@@ -1,6 +1,6 @@
 package nn
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // biased is the interface of layers that add a bias to each output before applying their
 // activation. Such a layer has one bias for each index of the output's last axis. The biases come

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // recurrent is a stack of recurrent layers, each of which reads the output sequence of the layer

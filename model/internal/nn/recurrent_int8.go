@@ -1,8 +1,8 @@
 package nn
 
 import (
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // recurrentInt8 is a stack of recurrent layers with int8 weights. In each time step, it also

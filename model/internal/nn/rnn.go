@@ -1,6 +1,6 @@
 package nn
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // rnnCell is the cell of a simple recurrent network (Elman 1990). Its new state is the tanh of a
 // weighted sum of the input and the previous state.

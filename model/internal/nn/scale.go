@@ -3,9 +3,9 @@ package nn
 import (
 	"math/rand/v2"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/kernel"
 )
 
 // scale is a layer that computes out = act(in·weight + bias), with one weight and one bias per

@@ -5,8 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/losses"
-	"choir.example/model/kernel"
 )
 
 // sampledOutput implements sampled softmax for an output layer with many classes. Each step trains

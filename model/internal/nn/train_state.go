@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"choir.example/internal/job/family"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/flat"
-	"choir.example/model/kernel"
 )
 
 // optimiserState holds the buffers that a trainer needs when it stores gradients before the

@@ -20,7 +20,7 @@ import (
 	"strings"
 
 	"choir.example/internal/encoding/raw"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // Graph builds an ONNX graph one operator at a time. Every value in the graph has a unique name.

@@ -4,7 +4,7 @@
 // worthwhile for weights that no longer change.
 package packed
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 const (
 	// smallMatrix is the maximum number of weights in a matrix that is left unpacked. A matrix of

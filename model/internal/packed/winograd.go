@@ -1,6 +1,6 @@
 package packed
 
-import "choir.example/model/kernel"
+import "choir.example/internal/kernel"
 
 // Conv is the shape of a convolution with stride 1 and a single group. Its input images are height
 // × width × channels.

@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textencoder/encodertest"
-	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/textencoder"
-	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/usererr"
 )
 

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"os"
 
+	"choir.example/cmd/choir/internal/workflow/modelcompress"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/modelcompress"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -10,12 +10,12 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/cmd/choir/internal/workflow/parity"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/parity"
 	"choir.example/model"
 )
 

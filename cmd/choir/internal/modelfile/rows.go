@@ -7,12 +7,12 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/parity"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/parity"
 )
 
 // table holds the rows of a data file.

@@ -9,10 +9,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/parity"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/parity"
 	"choir.example/model"
 )
 

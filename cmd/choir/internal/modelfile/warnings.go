@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/workflow/parity"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/internal/workflow/parity"
 	"choir.example/model"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/internal/testutil/testseed"
-	"choir.example/internal/workflow/replay"
 )
 
 // Error sums are measured in units of the label's standard deviation, which is small for the trips

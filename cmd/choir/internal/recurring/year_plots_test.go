@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/workflow/replay"
+	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/replay"
 	"choir.example/privacy/seal"
 )
 

@@ -16,8 +16,8 @@ import (
 	"choir.example/cmd/choir/internal/commands/jobcmd"
 	"choir.example/cmd/choir/internal/commands/modelcmd"
 	"choir.example/cmd/choir/internal/commands/statuscmd"
+	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/internal/testutil/testseed"
-	"choir.example/internal/workflow/replay"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 

@@ -21,10 +21,10 @@ import (
 
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/replay"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/seal"

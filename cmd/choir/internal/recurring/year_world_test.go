@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 
-	"choir.example/internal/workflow/replay"
+	"choir.example/cmd/choir/internal/workflow/replay"
 )
 
 // Three shops and two small kiosks sell trips and predict the fare. Day 0 is a Monday. The shops

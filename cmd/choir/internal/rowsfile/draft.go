@@ -10,13 +10,13 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/names"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // Drafted is a schema that was inferred from a data file, with its YAML text and the format options

@@ -11,12 +11,12 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/usererr"
 )
 

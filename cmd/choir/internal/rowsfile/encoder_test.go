@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/infer"
-	"choir.example/internal/textencoder/hub"
 )
 
 func TestAdvisedEncoderReadsTheLanguage(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/columntable"
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // showColumns prints the table of a draft's columns. openRows may be nil.

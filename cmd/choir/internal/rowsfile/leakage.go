@@ -7,10 +7,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // CheckLeakage compares the shops' labelled rows with open rows, changes an inferred draft

@@ -11,11 +11,11 @@ import (
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // SharedDraft is a single schema that fits the files of several shops.

@@ -13,11 +13,11 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // SchemaFile is the name of the schema file in an Output directory.

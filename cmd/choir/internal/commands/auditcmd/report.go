@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/auditreport"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 )

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/auditreport"
 	"choir.example/internal/present/groups"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

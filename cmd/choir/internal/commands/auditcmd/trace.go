@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/auditreport"
 	"choir.example/internal/usererr"
 )
 

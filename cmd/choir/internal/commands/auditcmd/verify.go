@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/auditreport"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 )

@@ -10,9 +10,9 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/modelcompress"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model"
 )
 

@@ -12,14 +12,14 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/cmd/choir/internal/workflow/modelcompress"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model/task"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/workflow/modelcompress"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
-	"choir.example/internal/workflow/modelcompress"
 )
 
 func printCompressResult(w io.Writer, r *modelcompress.Result) error {

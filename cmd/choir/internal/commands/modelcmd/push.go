@@ -19,12 +19,12 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/cmd/choir/internal/workflow/modelcompress"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

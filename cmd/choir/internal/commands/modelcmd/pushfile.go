@@ -7,9 +7,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/cmd/choir/internal/workflow/modelcompress"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model"
 )
 

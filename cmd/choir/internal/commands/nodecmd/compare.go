@@ -12,10 +12,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/workflow/tryout"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/tryout"
 	"choir.example/node"
 )
 

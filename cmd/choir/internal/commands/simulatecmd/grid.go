@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/sweep"
 )
 
 // gridFlags holds the flags that select the experiments, parameter values and seeds of a sweep.

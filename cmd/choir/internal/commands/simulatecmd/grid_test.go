@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/sweep"
 )
 
 func TestParseSeeds(t *testing.T) {

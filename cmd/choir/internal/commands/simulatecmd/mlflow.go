@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/mlflow"
-	"choir.example/internal/workflow/sweep"
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/simulate"
 )
 

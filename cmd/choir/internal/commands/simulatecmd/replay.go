@@ -14,12 +14,12 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/replay"
 )
 
 // replayCommand implements `choir simulate replay`.

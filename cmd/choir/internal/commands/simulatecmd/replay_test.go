@@ -14,9 +14,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/replay"
 )
 
 func TestAReplayWarnsOfMiscalibration(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/sweep"
 	"choir.example/simulate/report"
 )
 

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/internal/eval"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
-	"choir.example/internal/workflow/sweep"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
 )

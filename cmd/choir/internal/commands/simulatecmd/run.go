@@ -11,9 +11,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/mlflow"
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/fedavg"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/sweep"
 	"choir.example/model"
 	"choir.example/simulate"
 )

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/sweep"
 )
 
 // shardChoice is a shard (one machine's part of a sweep), together with the name of the flag or

@@ -9,9 +9,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/cmd/choir/internal/workflow/sweep"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/sweep"
 	"choir.example/simulate"
 )
 

@@ -10,12 +10,12 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/central"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/central"
 	"choir.example/model"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/workflow/central"
 	"choir.example/internal/present/format"
-	"choir.example/internal/workflow/central"
 )
 
 // progress reports the progress of training that takes more than two seconds. It shows the number

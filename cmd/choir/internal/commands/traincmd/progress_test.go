@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/workflow/central"
+	"choir.example/cmd/choir/internal/workflow/central"
 )
 
 // The validation metrics are printed after an epoch, but at most every two seconds.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/workflow/central"
 	"choir.example/internal/present/format"
-	"choir.example/internal/workflow/central"
 	"choir.example/model"
 )
 

@@ -15,10 +15,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/central"
 	"choir.example/fedavg"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/central"
 	"choir.example/model"
 )
 

@@ -1,8 +1,8 @@
 package traincmd
 
 import (
+	"choir.example/cmd/choir/internal/workflow/central"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/central"
 	"choir.example/model"
 )
 

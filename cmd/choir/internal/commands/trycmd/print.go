@@ -8,8 +8,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/workflow/tryout"
 	"choir.example/internal/data/dialects"
-	"choir.example/internal/workflow/tryout"
 )
 
 // print prints the result and the command to run next.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // export is a public data set, of which a fifth of the rows are to be open.

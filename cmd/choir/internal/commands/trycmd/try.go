@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/cmd/choir/internal/workflow/tryout"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
@@ -25,7 +26,6 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
-	"choir.example/internal/workflow/tryout"
 )
 
 // Command implements `choir try`.

@@ -12,9 +12,9 @@ import (
 
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/workflow/tryout"
 	"choir.example/internal/job"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/tryout"
 )
 
 // compareModels runs the comparison on two nodes' files. It also returns the directory that

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/model"
 )
 

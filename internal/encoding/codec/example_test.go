@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"log"
 
-	"choir.example/model/codec"
+	"choir.example/internal/encoding/codec"
 )
 
 // An 8-bit grid quantises a delta. The last coordinate is out of range, and saturates.

@@ -19,9 +19,9 @@ import (
 	"testing/fstest"
 	"time"
 
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/encodertest"
-	"choir.example/internal/textencoder/hub"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/usererr"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/textencoder/hub"
 )
 
 func check(t *testing.T, err error) {

@@ -24,7 +24,7 @@ type sample struct {
 
 func load(t *testing.T, name string, label schemas.Column) *sample {
 	t.Helper()
-	const dir = "../../../model/internal/classic/testdata/"
+	const dir = "../../../../../model/internal/classic/testdata/"
 	graph, err := os.ReadFile(dir + name + ".onnx")
 	text, err2 := os.ReadFile(dir + name + ".json")
 	var file struct {

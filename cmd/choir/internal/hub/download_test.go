@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/textencoder/hub"
+	"choir.example/cmd/choir/internal/hub"
 )
 
 // withoutSize makes the hub serve a file itself. HEAD responses omit the size, and GET requests go

@@ -24,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
@@ -31,7 +32,6 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/present/plot"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/internal/workflow/tryout/leakage"
 	"choir.example/model/task"
 	"choir.example/simulate"
 )

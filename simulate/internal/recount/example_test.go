@@ -7,7 +7,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/simulate/recount"
+	"choir.example/simulate/internal/recount"
 )
 
 // A node holds a receipt for an update. The records of its round must count that update once.

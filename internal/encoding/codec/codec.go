@@ -16,7 +16,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/intcodec"
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // MaxQ is the largest absolute value that a quantised integer can have, on any grid.

@@ -9,9 +9,9 @@
 package parity
 
 import (
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/model"
 )
 

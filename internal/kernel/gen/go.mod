@@ -1,4 +1,4 @@
-module choir.example/model/kernel/gen
+module choir.example/internal/kernel/gen
 
 go 1.26.0
 

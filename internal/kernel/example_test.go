@@ -3,7 +3,7 @@ package kernel_test
 import (
 	"fmt"
 
-	"choir.example/model/kernel"
+	"choir.example/internal/kernel"
 )
 
 // The forward pass of a dense layer: one example, three inputs, two outputs.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/textencoder/hub"
 	"choir.example/model/task"
 )
 

@@ -12,9 +12,9 @@ package modelcompress
 import (
 	"context"
 
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/model"
 )

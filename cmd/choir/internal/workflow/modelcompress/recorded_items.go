@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/variants"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/usererr"
 )
 

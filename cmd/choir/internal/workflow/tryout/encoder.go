@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/cmd/choir/internal/hub"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
-	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/simulate/dataset"
 )

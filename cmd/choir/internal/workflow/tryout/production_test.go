@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/tryout/leakage"
 	"choir.example/model"
 	"choir.example/model/task"
 )

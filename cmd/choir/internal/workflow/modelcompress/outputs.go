@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/usererr"
 )
 
