@@ -292,3 +292,12 @@ const (
 	// that trusts the coordinators needs approval.
 	DeviceCaps Feature = V6
 )
+
+// Features of version 7.
+const (
+	// JobKeys stores with each job the keys that its file set, so that an update can tell a removed
+	// key from one that was never set.
+	JobKeys Feature = V7
+	// LoggedRecords lets a table without a key have a prediction log.
+	LoggedRecords Feature = V7
+)

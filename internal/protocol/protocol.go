@@ -21,11 +21,15 @@ const (
 	V4 = 4 // commit 4fc93bbf
 	V5 = 5 // commit 08cc06ab6
 	V6 = 6 // commit 9785b198b
+	V7 = 7 // not released
 
-	// Oldest is the version that every build of choir supports.
+	// Oldest is the version in which every Raft log starts.
 	Oldest = V1
+	// Floor is the oldest version that peers may speak. Only the state machine, the audit verifier
+	// and the readers of stored files know the versions below it.
+	Floor = V6
 	// Current is the newest version that this build supports.
-	Current = V6
+	Current = V7
 )
 
 // Of interprets the version field of a message or a record, in which 0 means Oldest.
