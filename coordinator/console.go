@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/coordinator/web"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -137,15 +138,15 @@ func (c consoleSource) Nodes(ctx context.Context, s *state.State) []*choirv1.Nod
 }
 
 // Overview is like GetOverview, but omits the alert about the caller's own certificate.
-func (c consoleSource) Overview(ctx context.Context, s *state.State) *choirv1.Overview {
-	return c.overview(ctx, s)
+func (c consoleSource) Overview(ctx context.Context, s *state.State) overview.Summary {
+	return c.assess(ctx, s).Summary
 }
 
 // Condition returns the data for a node's console page: the node's redacted health report, the
 // alerts that affect the node, and the federation overview.
 func (c consoleSource) Condition(
 	ctx context.Context, s *state.State, node string,
-) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {
+) (*choirv1.Condition, []overview.Alert, *choirv1.Overview) {
 	report := c.assess(ctx, s)
 	reported, concerns := report.Node(node)
 	return reported, concerns, report.Overview

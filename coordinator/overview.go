@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
@@ -30,10 +31,10 @@ func (c monitoringService) GetOverview(
 	ctx context.Context, _ *choirv1.OverviewRequest,
 ) (*choirv1.Overview, error) {
 	out, who := c.overview(ctx, c.replica.State()), caller(ctx)
-	out.Concerns = append(out.Concerns, overview.CertificateAlert(
+	out.Concerns = append(out.Concerns, overview.Messages(overview.CertificateAlert(
 		fmt.Sprintf("your certificate (%s %s)", who.Role, who.Name), who.Certificate.NotAfter,
 		c.deps.Now(), callerExpiryNotice,
-		fmt.Sprintf("choir credential create %s --renew --root-key FILE", who.Role))...)
+		advice.Choir("credential create ROLE --renew --root-key FILE", who.Role)))...)
 	slices.SortStableFunc(out.Concerns, overview.Compare)
 	return out, nil
 }

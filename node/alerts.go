@@ -35,7 +35,8 @@ func (n *Node) alerts() []Alert {
 	tables, _ := n.tables.All() // tables that cannot be opened count as damage
 	for _, table := range tables {
 		for _, w := range table.StuckLabels() {
-			all = append(all, Alert{Code: overview.Labels, Table: w.Table, Text: w.Text, Fix: w.Fix})
+			all = append(all,
+				Alert{Code: overview.Labels, Table: w.Table, Text: w.Text}.WithFix(w.Fix))
 		}
 	}
 	validation := map[string]*livequality.Headline{}

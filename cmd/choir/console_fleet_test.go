@@ -16,6 +16,8 @@ import (
 	"choir.example/coordinator/web"
 	"choir.example/internal/data/samples"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/advice"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -96,7 +98,7 @@ func (f *troubledFleet) addModel(t *testing.T, name string, days, releaseEvery i
 	}
 	f.overview.Models = append(f.overview.Models, m)
 	f.overview.Concerns = append(f.overview.Concerns, &choirv1.Concern{Critical: releaseEvery == 1,
-		Text: name + ": AUC has fallen from .81 to .55", Cure: "choir model rollback " + name,
+		Text:  name + ": AUC has fallen from .81 to .55",
 		Model: name, Job: name, Nodes: f.names[:min(n, 20)], NodeCount: n})
 	f.addJob(t, name, m.Release)
 }
@@ -155,8 +157,20 @@ func (*troubledFleet) Cluster(context.Context) (web.Cluster, error)  { return we
 func (*troubledFleet) Present(context.Context) map[string]bool       { return nil }
 func (*troubledFleet) Now() time.Time                                { return fleetTime }
 
-func (f *troubledFleet) Overview(context.Context, *state.State) *choirv1.Overview {
-	return f.overview
+func (f *troubledFleet) Overview(context.Context, *state.State) overview.Summary {
+	return f.summary()
+}
+
+func (f *troubledFleet) summary() overview.Summary {
+	s := overview.Summary{Overview: f.overview}
+	for _, c := range f.overview.Concerns {
+		s.Alerts = append(s.Alerts,
+			overview.Alert{Concern: c, Fix: advice.Choir("model rollback MODEL", c.Model)})
+	}
+	for _, line := range f.overview.BlindSpots {
+		s.Unmonitored = append(s.Unmonitored, advice.New(line))
+	}
+	return s
 }
 
 func (f *troubledFleet) Waiting(context.Context, string) (string, map[string]string) {
@@ -179,7 +193,7 @@ func (f *troubledFleet) Nodes(context.Context, *state.State) (all []*choirv1.Nod
 
 func (f *troubledFleet) Condition(
 	_ context.Context, _ *state.State, node string,
-) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {
+) (*choirv1.Condition, []overview.Alert, *choirv1.Overview) {
 	now := fleetTime.UnixMilli()
 	if node == f.names[1] {
 		return &choirv1.Condition{Withheld: "its rows are protected", RestsUntilMs: now + 3600e3},
@@ -196,5 +210,5 @@ func (f *troubledFleet) Condition(
 		Models: []*choirv1.ModelCondition{own},
 		Tables: []*choirv1.TableCondition{{Table: longest("orders"), ImportedMs: now - 99*3600e3,
 			ArrivedMs: now - 99*3600e3, UsualGapHours: 24, RefusedMs: now, Refusal: "missing column",
-			StillRefused: true}}}, f.overview.Concerns[:2], f.overview
+			StillRefused: true}}}, f.summary().Alerts[:2], f.overview
 }

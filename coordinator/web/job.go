@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/names"
@@ -35,7 +36,7 @@ type jobBody struct {
 	Doing              string // progress of the open round
 	Tiles              []theme.Fact
 	Chart              template.HTML
-	Commands           []fact
+	Commands           []namedCommand
 	Runs               []runs.Run // newest first
 	Pager              pager
 	LeftOut            []fact // online nodes that the job does not invite, with the reasons
@@ -102,7 +103,8 @@ func (c *console) addObstacles(r *http.Request, s *state.State, j *state.Job, b 
 		b.Notes = append(b.Notes, source.Fit(r.Context(), s, j)...)
 	}
 	if more := len(b.Notes) - runRows; more > 0 {
-		b.Notes = append(b.Notes[:runRows], fmt.Sprintf("choir job show lists %d more", more))
+		b.Notes = append(b.Notes[:runRows],
+			fmt.Sprintf("%s lists %d more", advice.Choir("job show JOB", j.Name), more))
 	}
 	b.Notice = format.Shorten(b.Notice, maxNote)
 	for i, note := range b.Notes {
@@ -184,22 +186,28 @@ func definitionTiles(j *state.Job, spec *choirv1.JobSpec) []theme.Fact {
 	return slices.DeleteFunc(tiles, func(f theme.Fact) bool { return f.Value == "" })
 }
 
+// namedCommand is a command and its caption.
+type namedCommand struct {
+	Name    string
+	Command advice.Text
+}
+
 // jobCommands returns commands that the job accepts in its current state.
-func jobCommands(s *state.State, j *state.Job, spec *choirv1.JobSpec) []fact {
-	all := []fact{{"Runs", "choir job show " + j.Name},
-		{"Rounds", "choir job show " + j.Name + " --rounds"}}
+func jobCommands(s *state.State, j *state.Job, spec *choirv1.JobSpec) []namedCommand {
+	all := []namedCommand{{"Runs", advice.Choir("job show JOB", j.Name)},
+		{"Rounds", advice.Choir("job show JOB --rounds", j.Name)}}
 	if version, _ := s.Result(j); version > 0 {
-		all = append(all, fact{"Model", "choir model show " + spec.Model})
+		all = append(all, namedCommand{"Model", advice.Choir("model show MODEL", spec.Model)})
 	}
 	switch {
 	case j.Halted != "" || j.Final != "" || j.Stopping || j.IsQuery():
 	case j.State == state.JobRunning:
-		all = append(all, fact{"Follow", "choir job watch " + j.Name},
-			fact{"Pause", "choir job pause " + j.Name})
+		all = append(all, namedCommand{"Follow", advice.Choir("job watch JOB", j.Name)},
+			namedCommand{"Pause", advice.Choir("job pause JOB", j.Name)})
 	case j.State == state.JobPaused:
-		all = append(all, fact{"Resume", "choir job resume " + j.Name})
+		all = append(all, namedCommand{"Resume", advice.Choir("job resume JOB", j.Name)})
 	case j.State == state.JobStopped:
-		all = append(all, fact{"Continue", "choir job continue " + j.Name})
+		all = append(all, namedCommand{"Continue", advice.Choir("job continue JOB", j.Name)})
 	}
 	return all
 }

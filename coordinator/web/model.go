@@ -19,11 +19,11 @@ type modelRow struct {
 	*choirv1.ModelOverview
 	Metric, Baseline, Source   string
 	ServedBy, LastRun, NextRun string
-	Alerts                     []*choirv1.Concern
+	Alerts                     []overview.Alert
 	Trend                      template.HTML
 }
 
-func newModelRow(o *choirv1.Overview, m *choirv1.ModelOverview) modelRow {
+func newModelRow(o overview.Summary, m *choirv1.ModelOverview) modelRow {
 	row := modelRow{ModelOverview: m, ServedBy: "none", NextRun: overview.NextRun(m, o.TimeMs),
 		LastRun: overview.RelativeTime(m.LastRunMs, o.TimeMs)}
 	row.Metric, row.Baseline, row.Source = metricfmt.StandingOfModel(m).Headline.Cells()
@@ -32,7 +32,7 @@ func newModelRow(o *choirv1.Overview, m *choirv1.ModelOverview) modelRow {
 	} else if o.Devices > 0 && m.Release > 0 {
 		row.ServedBy = "not tracked for devices"
 	}
-	for _, alert := range o.Concerns {
+	for _, alert := range o.Alerts {
 		if alert.Model == m.Model || slices.Contains(alert.Jobs, m.Job) {
 			row.Alerts = append(row.Alerts, alert)
 		}

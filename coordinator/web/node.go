@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -20,7 +21,7 @@ import (
 // none), the alerts about the node, and the overview of the whole federation.
 type conditionSource interface {
 	Condition(ctx context.Context, s *state.State, node string) (
-		*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview)
+		*choirv1.Condition, []overview.Alert, *choirv1.Overview)
 }
 
 // nodeBody is the data for a node's page.
@@ -29,7 +30,7 @@ type nodeBody struct {
 	Reserved  uint32
 	NowMs     int64
 	Condition *choirv1.Condition // the node's last status report; nil if there is none
-	Concerns  []*choirv1.Concern
+	Concerns  []overview.Alert
 	Models    []nodeModel
 	Tables    []tableRow
 	Note      string

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol/device"
@@ -44,7 +45,7 @@ type officerBody struct {
 	Jobs        []protectionRow
 	Regroupings []regroupingRow
 	Orders      []orderRow
-	Advice      []string // advice on completing the unfinished orders
+	Advice      []advice.Text // advice on completing the unfinished orders
 	Nodes       []spendingRow
 
 	AwaitingPager, JobPager, RegroupingPager, OrderPager, NodePager pager
@@ -186,7 +187,7 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 // orderAdvice returns advice on how to complete the erasure and recall orders shown on the page.
 // The page omits erasure orders that nodes confirmed under the rules of an older version of choir.
 // If there are any, the advice says how many.
-func orderAdvice(s *state.State, shown []orderRow) []string {
+func orderAdvice(s *state.State, shown []orderRow) []advice.Text {
 	var orders []oversight.Order
 	for _, row := range shown {
 		row.Unchecked = nil
@@ -199,13 +200,13 @@ func orderAdvice(s *state.State, shown []orderRow) []string {
 		}
 	}
 	if older > 0 {
-		lines = append(lines, oversight.DescribeLegacyErasures(older), oversight.LegacyDoneNote)
+		lines = append(lines, oversight.DescribeLegacyErasures(older), oversight.LegacyDoneNote())
 	}
 	return lines
 }
 
 // erasureCaveats returns the limits of all erasures, including those that are no longer open.
-func erasureCaveats(s *state.State) []string {
+func erasureCaveats(s *state.State) []advice.Text {
 	var erasures []oversight.Order
 	next := oversight.FollowUpsOf(s.Orders, s.Ledger.Successions)
 	for _, o := range s.Orders {
@@ -216,7 +217,7 @@ func erasureCaveats(s *state.State) []string {
 	}
 	lines := oversight.Caveats(s.Moves, erasures...)
 	if len(erasures) > 0 {
-		lines = append(lines, oversight.LimitsNote)
+		lines = append(lines, advice.New(oversight.LimitsNote))
 	}
 	return lines
 }

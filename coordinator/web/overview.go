@@ -5,22 +5,22 @@ import (
 	"net/http"
 
 	"choir.example/coordinator/state"
-	choirv1 "choir.example/proto/choir/v1"
+	"choir.example/internal/present/overview"
 )
 
 // overviewSource is an optional interface of a Source. Overview returns the data that choir status
 // shows.
 type overviewSource interface {
-	Overview(ctx context.Context, s *state.State) *choirv1.Overview
+	Overview(ctx context.Context, s *state.State) overview.Summary
 }
 
 // overviewBody is the data for the home page: model metrics and alerts.
 type overviewBody struct {
-	*choirv1.Overview
+	overview.Summary
 	Critical    int   // number of critical alerts
 	ReleasedMs  int64 // time of the latest release of any model
 	ModelRows   []modelRow
-	ConcernRows []*choirv1.Concern
+	ConcernRows []overview.Alert
 
 	ModelPager, ConcernPager pager
 }
@@ -32,9 +32,9 @@ func (c *console) home(r *http.Request, s *state.State) (view, error) {
 		return c.cluster(r, s)
 	}
 	o := source.Overview(r.Context(), s)
-	b := overviewBody{Overview: o,
+	b := overviewBody{Summary: o,
 		ModelPager:   pageBy(r, "models", sectionRows, len(o.Models)),
-		ConcernPager: pageBy(r, "concerns", sectionRows, len(o.Concerns))}
+		ConcernPager: pageBy(r, "concerns", sectionRows, len(o.Alerts))}
 	for _, m := range pageSlice(b.ModelPager, o.Models) {
 		row := newModelRow(o, m)
 		row.Trend = trend(s, m.Job)
@@ -43,7 +43,7 @@ func (c *console) home(r *http.Request, s *state.State) (view, error) {
 	for _, m := range o.Models {
 		b.ReleasedMs = max(b.ReleasedMs, m.ReleasedMs)
 	}
-	b.ConcernRows = pageSlice(b.ConcernPager, o.Concerns)
+	b.ConcernRows = pageSlice(b.ConcernPager, o.Alerts)
 	for _, concern := range o.Concerns {
 		if concern.Critical {
 			b.Critical++

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
+	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -21,13 +23,24 @@ type watched struct {
 	off      time.Duration // time since n1's last call
 }
 
-func (w watched) Overview(context.Context, *state.State) *choirv1.Overview { return w.overview }
+// Overview gives each alert's fix a command.
+func (w watched) Overview(context.Context, *state.State) overview.Summary {
+	s := overview.Summary{Overview: w.overview}
+	for _, c := range w.overview.Concerns {
+		s.Alerts = append(s.Alerts, overview.Alert{Concern: c,
+			Fix: advice.New(c.Cure, advice.Choir("model rollback MODEL --to VERSION", "shop"))})
+	}
+	for _, line := range w.overview.BlindSpots {
+		s.Unmonitored = append(s.Unmonitored, advice.New(line))
+	}
+	return s
+}
 
 func (w watched) Condition(
-	_ context.Context, _ *state.State, node string,
-) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {
-	return w.told[node], slices.DeleteFunc(slices.Clone(w.overview.Concerns),
-		func(c *choirv1.Concern) bool { return !slices.Contains(c.Nodes, node) }), w.overview
+	ctx context.Context, s *state.State, node string,
+) (*choirv1.Condition, []overview.Alert, *choirv1.Overview) {
+	return w.told[node], slices.DeleteFunc(w.Overview(ctx, s).Alerts,
+		func(c overview.Alert) bool { return !slices.Contains(c.Nodes, node) }), w.overview
 }
 
 func (w watched) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
@@ -53,7 +66,7 @@ func watchedSite(t *testing.T) watched {
 			Curve:    []*choirv1.LivePoint{{Day: today, Value: .55}}}},
 		Concerns: []*choirv1.Concern{
 			{Critical: true, Text: "AUC has fallen " + hostile, Model: "shop",
-				Cure: "run choir model rollback shop"},
+				Cure: "run "},
 			{Text: "a column has drifted", Cure: "mend it", Nodes: []string{"n1"}, NodeCount: 31}},
 	}, map[string]*choirv1.Condition{
 		"n1": {DiskLow: true, DiskFreePercent: 5,
@@ -71,7 +84,7 @@ func TestOverviewComesFirst(t *testing.T) {
 	body := page(t, s, "/")
 	want(t, body, "1 resting", "2 alerts", "1 critical", "3 days ago", "24 hours ago", "in 6 hours",
 		"AUC 0.550</b><small>live<", "<span>1 of 2<", `state critical">1 alert<`,
-		`Fix: run <code class="command">choir model rollback shop</code>`,
+		`Fix: run <code class="command">choir model rollback shop --to <var>VERSION</var>`,
 		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected",
 		`href="/models/shop"`, `href="/releases/shop/1"`, `href="/cluster"`)
 	model := page(t, s, "/models/shop")

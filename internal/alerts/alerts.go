@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -20,6 +21,23 @@ type Alert struct {
 	Model string `json:"model,omitempty"`
 	Text  string `json:"text"`
 	Fix   string `json:"fix,omitempty"` // empty if Text includes the fix
+	// FixParts is Fix with its commands as values. It is empty unless WithFix has set it.
+	FixParts advice.Text `json:"fix_parts,omitempty"`
+}
+
+// WithFix returns the alert with a fix that may offer commands. The parts are as for [advice.New].
+func (a Alert) WithFix(parts ...any) Alert {
+	a.FixParts = advice.New(parts...)
+	a.Fix = a.FixParts.String()
+	return a
+}
+
+// Advice returns the alert's fix.
+func (a Alert) Advice() advice.Text {
+	if a.FixParts == nil {
+		return advice.New(a.Fix)
+	}
+	return a.FixParts
 }
 
 // NodeCodes returns the codes that a node can raise, most severe first.
@@ -31,8 +49,9 @@ func NodeCodes() []string {
 
 // LowDisk returns the alert for Condition.DiskLow.
 func LowDisk() Alert {
-	return Alert{Code: overview.Disk, Text: "less than 10% of the disk is free",
-		Fix: "free disk space on the machine; run choir data list there to see the imports"}
+	return Alert{Code: overview.Disk, Text: "less than 10% of the disk is free"}.WithFix(
+		"free disk space on the machine; run ", advice.Choir("data list"),
+		" there to see the imports")
 }
 
 // Imports returns an alert for each table whose last import was rejected, or whose next import was
@@ -47,12 +66,14 @@ func Imports(tables []*choirv1.TableCondition, asOf time.Time) (all []Alert) {
 		case isRejected(t, asOf):
 			all = append(all, Alert{Code: overview.Import, Table: t.Table,
 				Text: fmt.Sprintf("the last import into %s was rejected (%s)", t.Table, why),
-				Fix: "correct the export and run choir data import on the node again; the command explains " +
-					"what is wrong and whether --as-is would accept the file"})
+			}.WithFix("correct the export and run ", advice.Choir("data import FILE"),
+				" on the node again; the command explains what is wrong and whether --as-is would ",
+				"accept the file"))
 		case livequality.IsOverdue(t, asOf):
 			all = append(all, Alert{Code: overview.Import, Table: t.Table,
 				Text: "imports into " + t.Table + " have stopped",
-				Fix:  "check the export and the scheduled task that runs choir data import on the node"})
+			}.WithFix("check the export and the scheduled task that runs ",
+				advice.Choir("data import FILE"), " on the node"))
 		}
 	}
 	return all

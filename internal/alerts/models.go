@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -14,12 +15,12 @@ import (
 func LateInputs(model, job string, inputs []string) Alert {
 	subject, fix := "input %s of %s changes", livequality.RemoveInputHint(job)
 	if len(inputs) > 1 {
-		subject, fix = "inputs %s of %s change", "remove them together: "+fix
+		subject, fix = "inputs %s of %s change", advice.New("remove them together: ", fix)
 	}
-	return Alert{Code: overview.LateInput, Model: model, Fix: fix + "; but if the value is known " +
-		"when you predict, send it instead",
+	return Alert{Code: overview.LateInput, Model: model,
 		Text: fmt.Sprintf(subject, strings.Join(inputs, ", "), model) + " after the prediction, " +
-			"together with the label, so the validation metric is not real"}
+			"together with the label, so the validation metric is not real",
+	}.WithFix(fix, "; but if the value is known when you predict, send it instead")
 }
 
 // StaleHistory returns the alert for ModelCondition.StaleHistory.
@@ -43,18 +44,18 @@ func (d *Drift) Add(c *choirv1.DriftedColumn) {
 
 // Describe returns the start of the alert's text, and its fix. `learn` says how the job can learn
 // the new values. `job` may be "".
-func (d Drift) Describe(column, models, job, learn string) (text, fix string) {
-	text = "column " + column + " of " + models
+func (d Drift) Describe(column, models, job string, learn advice.Text) (string, advice.Text) {
+	text := "column " + column + " of " + models
 	if d.InRows {
-		return text + " has drifted", "if the data source (a calling application or an export) has " +
-			"changed, for example to another unit, correct the source and replace the affected imports; " +
-			"if the values are correct, " + learn
+		return text + " has drifted", advice.New("if the data source (a calling application or an ",
+			"export) has changed, for example to another unit, correct the source and replace the ",
+			"affected imports; if the values are correct, ", learn)
 	}
 	// New rows that still resemble the training rows point to training-serving skew.
 	text += " differs from the training rows"
 	if d.Unknown {
-		return text, "check how the application spells the values; if they are new, import rows that " +
-			"have them; then " + learn
+		return text, advice.New("check how the application spells the values; if they are new, ",
+			"import rows that have them; then ", learn)
 	}
 	return text, livequality.SkewHint(job)
 }

@@ -26,6 +26,7 @@ var base = []string{
 	"internal/memo",
 	"internal/modelimport",
 	"internal/platform",
+	"internal/present/advice",
 	"internal/present/format",
 	"internal/present/names",
 	"internal/present/plot",

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 )
 
 // minAbandoned is the number of consecutive abandoned attempts that raises an alert. Fewer are
@@ -40,19 +41,20 @@ func keepsAbandoning(j *state.Job) *stall {
 	}
 	return &stall{
 		text: fmt.Sprintf("cannot complete round %d: %s", attempts[0].Number, attempts[0].Reason),
-		fix:  "fix the cause, and the job retries automatically" + peersHint(j)}
+		fix:  advice.New("fix the cause, and the job retries automatically", peersHint(j))}
 }
 
 // peersHint returns a suffix for an alert's advice if the job's last attempt could not form its
 // masking groups.
-func peersHint(j *state.Job) string {
+func peersHint(j *state.Job) advice.Text {
 	attempts := abandonedAttempts(j)
 	if len(attempts) == 0 || attempts[0].Masks == nil || len(attempts[0].Masks.Groups) > 0 ||
 		j.Declared().Devices {
-		return ""
+		return nil
 	}
-	return "; owners who pin peers should check their peers files against the output of choir node " +
-		"fingerprint on each peer, because a restored node has a new fingerprint"
+	return advice.New("; owners who pin peers should check their peers files against the output of ",
+		advice.Choir("node fingerprint"),
+		" on each peer, because a restored node has a new fingerprint")
 }
 
 // lacksFirstEvaluation describes a job that repeats its run because too few nodes evaluated its
@@ -67,6 +69,7 @@ func (a *assessor) lacksFirstEvaluation(j *state.Job) *stall {
 		risk = "; if only one owner imports, the change in the sums reveals statistics of its new rows"
 	}
 	return &stall{text: "could not evaluate its last run: " + made.Withheld(),
-		fix: "ask each owner to run choir node status, and to import more rows if it shows 0 for " +
-			"validation; the job retries automatically, and choir job show " + j.Name + " says when" + risk}
+		fix: advice.New("ask each owner to run ", advice.Choir("node status"),
+			", and to import more rows if it shows 0 for validation; the job retries automatically, and ",
+			advice.Choir("job show JOB", j.Name), " says when", risk)}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -23,7 +24,7 @@ func (a *assessor) checkBaseline(v *modelView) {
 		standing.AdviseForDevices()
 	}
 	if text, fix := standing.Warning(); text != "" {
-		a.add(&choirv1.Concern{Kind: overview.Baseline, Model: v.Model, Job: v.Job, Cure: fix,
-			Text: fmt.Sprintf("release %d of %s: %s", v.Release, v.Model, text)})
+		a.add(&choirv1.Concern{Kind: overview.Baseline, Model: v.Model, Job: v.Job,
+			Text: fmt.Sprintf("release %d of %s: %s", v.Release, v.Model, text)}, advice.New(fix))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -100,7 +101,7 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 }
 
 // ownersNote returns a line on who can see what the privacy rules hide, if they hide anything.
-func (a *assessor) ownersNote() []string {
+func (a *assessor) ownersNote() []advice.Text {
 	hidden := WhyNoMetrics(a.State) != "" ||
 		slices.ContainsFunc(a.Nodes, func(n Node) bool { return n.Condition.GetWithheld() != "" })
 	for _, v := range a.views {
@@ -109,5 +110,6 @@ func (a *assessor) ownersNote() []string {
 	if !hidden || len(a.Nodes) == 0 {
 		return nil
 	}
-	return []string{"each owner can see a node's own alerts with choir node status --check"}
+	return []advice.Text{advice.New("each owner can see a node's own alerts with ",
+		advice.Choir("node status --check"))}
 }

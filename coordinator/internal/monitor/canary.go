@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -77,7 +78,7 @@ func (a *assessor) checkCanary(r state.Release) {
 		return
 	}
 	problem := WhyNoCanaryCounts(a.State, r, a.Nodes)
-	fix := fmt.Sprintf("run choir model promote %s --force", r.Model)
+	fix := advice.New("run ", advice.Choir("model promote MODEL --force", r.Model))
 	if problem == "" {
 		began := a.Dates.ReleaseTime(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
 		if began == 0 || a.since(began) < canaryDecisionTimeout {
@@ -85,12 +86,13 @@ func (a *assessor) checkCanary(r state.Release) {
 		}
 		problem = fmt.Sprintf("the other nodes have stayed on release %d for %s", r.Canary.After,
 			overview.FormatDuration(a.since(began)))
-		fix = fmt.Sprintf("run choir model promote %s (add --force if the canary cannot be evaluated)",
-			r.Model)
+		fix = advice.New("run ", advice.Choir("model promote MODEL", r.Model),
+			" (add --force if the canary cannot be evaluated)")
 	}
 	if kept, _ := a.State.Release(r.Model, r.Canary.After); !kept.Deleted {
-		fix += fmt.Sprintf("; or run choir model rollback %s --to %d", r.Model, kept.Version)
+		fix = advice.New(fix, "; or run ",
+			advice.Choir("model rollback MODEL --to VERSION", r.Model, kept.Version))
 	}
-	a.add(&choirv1.Concern{Kind: overview.Canary, Model: r.Model, Job: r.Job, Cure: fix,
-		Text: fmt.Sprintf("release %d of %s is a canary; %s", r.Version, r.Model, problem)})
+	a.add(&choirv1.Concern{Kind: overview.Canary, Model: r.Model, Job: r.Job,
+		Text: fmt.Sprintf("release %d of %s is a canary; %s", r.Version, r.Model, problem)}, fix)
 }

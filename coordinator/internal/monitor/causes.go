@@ -4,26 +4,27 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // addForJob records an alert about the job c.Job. Its text is `before`, the job's name, and c.Text.
 // Jobs with the same problem share one alert.
-func (a *assessor) addForJob(c *choirv1.Concern, before string, nodes ...string) {
+func (a *assessor) addForJob(c *choirv1.Concern, fix advice.Text, before string, nodes ...string) {
 	pattern := [2]string{before, c.Text}
 	i := slices.IndexFunc(a.findings, func(f *finding) bool {
 		return f.pattern == pattern && f.Kind == c.Kind && slices.Equal(f.nodes, nodes)
 	})
 	if i < 0 {
 		c.Text = before + "job " + c.Job + c.Text
-		a.add(c, nodes...).pattern = pattern
+		a.add(c, fix, nodes...).pattern = pattern
 		return
 	}
 	const likewise = "; do the same for the other jobs"
 	f := a.findings[i]
-	if f.Cure != c.Cure && !strings.HasSuffix(f.Cure, likewise) {
-		f.Cure += likewise
+	if own := f.Fix.String(); own != fix.String() && !strings.HasSuffix(own, likewise) {
+		f.Fix = advice.New(f.Fix, likewise)
 	}
 	if before == "" {
 		before = "each of the "
@@ -49,8 +50,8 @@ func (a *assessor) mergeSymptoms() {
 				cause.Kind = f.Kind
 			}
 			covered := f.Kind == overview.Stalled || f.Kind == overview.Silent && cause.ofSets
-			if !covered && !strings.Contains(cause.Cure, f.Cure) {
-				cause.Cure += ". For " + overview.Nodes(f.nodes) + ", " + f.Cure
+			if !covered && !strings.Contains(cause.Fix.String(), f.Fix.String()) {
+				cause.Fix = advice.New(cause.Fix, ". For ", overview.Nodes(f.nodes), ", ", f.Fix)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/alerts"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -89,7 +90,7 @@ func (a *assessor) watchedJobs() map[string]string {
 
 // learnHint says how a job can learn a column's drifted values. Retraining alone does not help with
 // values that the job's schema lacks.
-func (a *assessor) learnHint(d *drift, column string) string {
+func (a *assessor) learnHint(d *drift, column string) advice.Text {
 	j := a.State.Jobs[d.job]
 	if d.Unknown && !j.Ended() && j.MustSpec().EveryMs > 0 && (j.Update == nil || !j.Update.Reshapes) {
 		return a.mergeHint(j, column)
@@ -115,11 +116,12 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 			c.Model, c.Job = d.models[0], d.job
 		}
 		text, fix := d.Describe(column, overview.Names(d.models), c.Job, a.learnHint(d, column))
-		c.Text, c.Cure = text+" on "+overview.Nodes(d.nodes)+": "+how, fix+"; "+nodeStatusHint
+		c.Text = text + " on " + overview.Nodes(d.nodes) + ": " + how
+		steps := []advice.Text{fix, nodeStatusHint()}
 		if d.InRows {
-			c.Cure = nodeStatusHint + "; " + fix
+			slices.Reverse(steps)
 		}
-		a.add(c, d.nodes...)
+		a.add(c, advice.Join(steps, "; "), d.nodes...)
 	}
 	if len(columns) > maxAlertsPerKind {
 		var nodes []string
@@ -127,8 +129,9 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 			nodes = append(nodes, byColumn[column].nodes...)
 		}
 		nodes = sortedSet(nodes)
-		a.add(&choirv1.Concern{Kind: overview.Drift, Cure: nodeStatusHint,
+		a.add(&choirv1.Concern{Kind: overview.Drift,
 			Text: fmt.Sprintf("drift in %s (%s) on %s", format.Count(len(columns)-maxAlertsPerKind,
-				"more column"), overview.Names(columns[maxAlertsPerKind:]), overview.Nodes(nodes))}, nodes...)
+				"more column"), overview.Names(columns[maxAlertsPerKind:]), overview.Nodes(nodes))},
+			nodeStatusHint(), nodes...)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
@@ -23,14 +24,15 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 			continue
 		}
 		one := nodeProblem{kind: overview.Excluded, model: model, job: j.Name,
-			text: "excluded from ",
-			fix: "run choir node status on the node to see the cause. If the job needs a new or changed " +
-				"table, run choir data schema --accept there. If the table has no rows, import some (choir " +
-				"data import FILE). To continue without the node, run choir cluster revoke NODE"}
+			text: "excluded from "}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
 			one.reason = ": " + reasonpb.Of(d).String()
 		}
-		found.add(a.Nodes[i], one)
+		found.add(a.Nodes[i], one, "run ", advice.Choir("node status"),
+			" on the node to see the cause. If the job needs a new or changed table, run ",
+			advice.Choir("data schema --accept"), " there. If the table has no rows, import some (",
+			advice.Choir("data import FILE"), "). To continue without the node, run ",
+			advice.Choir("cluster revoke NODE"))
 	}
 	a.addNodeProblems(found)
 	if len(o.Exposed) == 0 {
@@ -41,9 +43,9 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		"cannot share a set with the other nodes, whose earlier unmasked reports would expose the "+
 		"listed nodes' data",
 		j.SmallestSet())
-	a.addForJob(&choirv1.Concern{Kind: overview.Excluded, Model: model, Job: j.Name, Cure: fix,
+	a.addForJob(&choirv1.Concern{Kind: overview.Excluded, Model: model, Job: j.Name,
 		Text: ", so evaluations, statistics, counts and trees do not include their rows"},
-		overview.Nodes(o.Exposed)+": not in any fixed set of ", o.Exposed...)
+		advice.New(fix), overview.Nodes(o.Exposed)+": not in any fixed set of ", o.Exposed...)
 }
 
 // checkNeverStarted raises an alert for offline nodes that have never trained, although they are
@@ -71,8 +73,8 @@ func (a *assessor) checkNeverStarted() {
 		silent := a.offlineFor(n) > weekend
 		if n.NeverTrained && away && !silent && slices.ContainsFunc(specs, misses) {
 			found.add(n, nodeProblem{kind: overview.Excluded,
-				text: "not running, and has missed every training round since enrolment",
-				fix:  "start the node; to continue without it, run choir cluster revoke NODE"})
+				text: "not running, and has missed every training round since enrolment"},
+				"start the node; to continue without it, run ", advice.Choir("cluster revoke NODE"))
 		}
 	}
 	a.addNodeProblems(found)

@@ -3,12 +3,12 @@ package monitor
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/schemafit"
@@ -31,9 +31,9 @@ func (a *assessor) checkJob(j *state.Job) {
 	if j.IsQuery() {
 		spec.Model = ""
 	}
-	add := func(kind, text, fix string, nodes ...string) {
+	add := func(kind, text string, fix advice.Text, nodes ...string) {
 		a.addForJob(&choirv1.Concern{Kind: kind, Model: spec.Model, Job: j.Name,
-			Text: " " + text, Cure: fix}, "", nodes...)
+			Text: " " + text}, fix, "", nodes...)
 	}
 	if j.State == state.JobFailed || j.State == state.JobFinished && spec.EveryMs > 0 {
 		if j.Halted == "" && !a.isSuperseded(j, spec.Model) {
@@ -43,16 +43,16 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 	if j.State == state.JobFinished && !a.isSuperseded(j, spec.Model) {
 		if made, ok := s.Made(j); ok && made.Withheld() != "" {
-			add(overview.Stalled, "has published no release: "+made.Withheld(), fmt.Sprintf(
-				"%s, then run choir job continue %s --rounds 1; or run choir job delete %[2]s",
-				addValidationRows, j.Name))
+			add(overview.Stalled, "has published no release: "+made.Withheld(), advice.New(
+				addValidationRows, ", then run ", advice.Choir("job continue JOB --rounds 1", j.Name),
+				"; or run ", advice.Choir("job delete JOB", j.Name)))
 		}
 	}
 	if j.State == state.JobPaused && j.PausedForProtection && !a.isSuperseded(j, spec.Model) {
-		fix := "submit a job with the stronger protection under a new name; or undo the change to the " +
-			"job file and run choir job resume " + j.Name
+		fix := advice.New("submit a job with the stronger protection under a new name; or undo the ",
+			"change to the job file and run ", advice.Choir("job resume JOB", j.Name))
 		if j.Update != nil {
-			fix = "the job's update waits " + s.WhyUpdateWaits(j)
+			fix = advice.New("the job's update waits ", s.WhyUpdateWaits(j))
 		}
 		add(overview.Stalled, "is paused because its job file requires stronger privacy protection "+
 			"than the job has", fix)
@@ -62,11 +62,12 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 	a.checkExcluded(j, spec.Model)
 	stall := a.stallOf(j)
-	approve := "ask an officer to run choir job approve " + j.Name
+	approve := advice.New("ask an officer to run ", advice.Choir("job approve JOB", j.Name))
+	show := advice.Choir("job show JOB", j.Name)
 	switch unapproved, due := s.WhyUnapproved(j, a.Now), a.dueSince(j); {
 	case s.LacksMasks(j) != "":
 		add(overview.Job, "cannot start a round: "+s.LacksMasks(j),
-			"run choir job stop "+j.Name+", then submit a job with secure aggregation")
+			advice.New("run ", stopCommand(j), ", then submit a job with secure aggregation"))
 	case unapproved != "":
 		add(overview.Approval, unapproved, approve)
 	case a.lacksSets(j): // the cases below would report its symptoms
@@ -79,27 +80,28 @@ func (a *assessor) checkJob(j *state.Job) {
 			failed = "has failed " + format.Count(j.Ending.Failed, "run") + " in a row"
 		}
 		add(overview.Job, failed+a.reasonSuffix(j),
-			"run choir job show "+j.Name+
-				" to see the cause, and fix it; the job retries automatically"+peersHint(j))
+			advice.New("run ", show,
+				" to see the cause, and fix it; the job retries automatically", peersHint(j)))
 	case stall != nil:
 		add(overview.Stalled, stall.text, stall.fix, stall.nodes...)
 	case due > 0 && a.since(due) > weekend:
 		add(overview.Overdue, "has been overdue for "+overview.FormatDuration(a.since(due))+a.reasonSuffix(j),
-			fmt.Sprintf("run choir job show %s to see what the job is waiting for, or run choir job "+
-				"stop %[1]s", j.Name))
+			advice.New("run ", show, " to see what the job is waiting for, or run ", stopCommand(j)))
 	}
 	if s.UpdateAwaitsApproval(j) {
 		add(overview.Approval, "has an update that is waiting for an officer's approval", approve)
 	}
 	if left := describeUncovered(j); left != "" && spec.EveryMs > 0 && j.Update == nil {
 		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
-			"if the values are correct, "+a.mergeHint(j, j.Shareable...))
+			advice.New("if the values are correct, ", a.mergeHint(j, j.Shareable...)))
 	}
 }
 
+func stopCommand(j *state.Job) advice.Text { return advice.Choir("job stop JOB", j.Name) }
+
 // mergeHint says how to add the nodes' new values to the schema of a recurring job. It first
 // advises waiting if a node proposes values for one of the columns.
-func (a *assessor) mergeHint(j *state.Job, columns ...string) string {
+func (a *assessor) mergeHint(j *state.Job, columns ...string) advice.Text {
 	proposed := slices.ContainsFunc(a.Nodes, func(n Node) bool {
 		return slices.ContainsFunc(n.Condition.GetProposals(), func(p *choirv1.ValueProposal) bool {
 			return p.Job == j.Name && slices.Contains(columns, p.Column)
@@ -107,14 +109,13 @@ func (a *assessor) mergeHint(j *state.Job, columns ...string) string {
 	})
 	var table struct{ Name string }
 	_ = json.Unmarshal(j.MustSpec().Schema, &table) // without a name, the hint has a placeholder
-	then := "run " + schemafit.MergeCommand(j.Name)
+	then := advice.New("run ", schemafit.MergeCommand(j.Name))
 	if j.Declared().Family.Has(capability.Trainer) {
-		then = "submit a new job whose schema and trainer model include them"
+		then = advice.New("submit a new job whose schema and trainer model include them")
 	}
-	return schemafit.AwaitProposals(proposed) +
-		"ask each owner to run " + schemafit.ExportCommand(cmp.Or(table.Name, "TABLE")) +
-		", then " + then + "; if values are still missing, they are rare or look personal, so owners " +
-		"must add --all and review the file"
+	return advice.New(schemafit.AwaitProposals(proposed), "ask each owner to run ",
+		schemafit.ExportCommand(table.Name), ", then ", then, "; if values are still missing, they are ",
+		"rare or look personal, so owners must add --all and review the file")
 }
 
 // These are the thresholds for the alert about column values that a job's schema does not cover,
@@ -191,10 +192,12 @@ func (a *assessor) isSuperseded(j *state.Job, model string) bool {
 	})
 }
 
-func fixForEndedJob(j *state.Job) string {
-	giveUp := "submit a new job for the model, or remove this job with choir job delete " + j.Name
+func fixForEndedJob(j *state.Job) advice.Text {
+	giveUp := advice.New("submit a new job for the model, or remove this job with ",
+		advice.Choir("job delete JOB", j.Name))
 	if j.Final != "" || j.State != state.JobFailed {
 		return giveUp
 	}
-	return "fix the cause and run choir job continue " + j.Name + "; or " + giveUp
+	return advice.New("fix the cause and run ", advice.Choir("job continue JOB", j.Name), "; or ",
+		giveUp)
 }

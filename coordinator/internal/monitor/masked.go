@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
@@ -146,7 +147,7 @@ func (a *assessor) addMaskedDegradation(v *modelView, reference state.Release, n
 	a.add(&choirv1.Concern{Kind: overview.Quality, Critical: true, Model: v.Model, Job: v.Job,
 		Text: fmt.Sprintf("model %s: the pooled validation %s of release %d is %s in the last run, "+
 			"but was %s when release %d was published", v.Model, v.Live.Title, v.Release, nowText, wasText,
-			reference.Version),
-		Cure: "ask the node owners to run choir node status and check their exports; if the cause is " +
-			"concept drift, " + retrainHint(v.job)})
+			reference.Version)},
+		advice.New("ask the node owners to run ", advice.Choir("node status"),
+			" and check their exports; if the cause is concept drift, ", retrainHint(v.job)))
 }

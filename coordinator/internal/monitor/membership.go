@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -25,7 +26,7 @@ func (a *assessor) checkMembership() *choirv1.RegroupPlan {
 		if j.Update.AwaitsRegrouping() && !j.Ended() {
 			plan.Jobs = append(plan.Jobs, &choirv1.RegroupJob{Name: name,
 				Reason:   "it is switching to secure aggregation",
-				Obstacle: "confirm that separately with choir job regroup " + name})
+				Obstacle: "confirm that separately with " + advice.Choir("job regroup JOB", name).String()})
 			continue
 		}
 		m := a.membershipOf(j)
@@ -34,8 +35,8 @@ func (a *assessor) checkMembership() *choirv1.RegroupPlan {
 		}
 		cause := memberships{name: m}
 		plan.Jobs = append(plan.Jobs, &choirv1.RegroupJob{Name: name, Joins: m.Joins, Leaves: m.Leaves,
-			Reason: cause.String(), Obstacle: m.Obstacle(), CancelsApproval: j.Approved != "",
-			OnlyOffline: m.OnlyOffline()})
+			Reason: cause.String(), Obstacle: m.Obstacle().String(),
+			CancelsApproval: j.Approved != "", OnlyOffline: m.OnlyOffline()})
 		if j.State != state.JobRunning || j.Stopping {
 			continue
 		}
@@ -82,7 +83,8 @@ func (a *assessor) addMembership(cause memberships) {
 		j, m := a.State.Jobs[name], cause[name]
 		due = due || m.Changed() || (j.Wakes == 0 || a.isRunDue(j)) &&
 			a.unlessStarting(&stall{nodes: m.Absent}) != nil
-		byFix[m.Fix()] = append(byFix[m.Fix()], name)
+		sentence := m.Fix().String()
+		byFix[sentence] = append(byFix[sentence], name)
 		if a.lacksSets(j) {
 			stalled = append(stalled, name)
 		} else {
@@ -102,18 +104,20 @@ func (a *assessor) addMembership(cause memberships) {
 		c.Text += "; the evaluations, statistics, counts and trees of " + overview.Jobs(partial) +
 			" omit nodes without a complete set"
 	}
-	var fixes []string
-	for _, fix := range slices.Sorted(maps.Keys(byFix)) {
+	var fixes []advice.Text
+	for _, sentence := range slices.Sorted(maps.Keys(byFix)) {
+		fix := cause[byFix[sentence][0]].Fix()
 		if len(byFix) > 1 {
-			fix = "for " + overview.Jobs(byFix[fix]) + ": " + fix
+			fix = advice.New("for ", overview.Jobs(byFix[sentence]), ": ", fix)
 		}
 		fixes = append(fixes, fix)
 	}
-	c.Cure = strings.Join(fixes, "; ")
+	fix := advice.Join(fixes, "; ")
 	if len(cause.union().Joins) > 0 {
-		c.Cure += ". Before that, new nodes need their rows, and owners who pin peers must pin them"
+		fix = advice.New(fix,
+			". Before that, new nodes need their rows, and owners who pin peers must pin them")
 	}
-	a.add(c, cause.nodes()...).ofSets = true
+	a.add(c, fix, cause.nodes()...).ofSets = true
 }
 
 // lacksSets reports whether a job's fixed sets stall it, which checkMembership reports.

@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/model/task"
@@ -238,35 +239,36 @@ func (a *assessor) addDegradation(v *modelView, degradation livequality.Degradat
 		Job: v.Job, Text: fmt.Sprintf("model %s: %s", v.Model, degradation.Text)}
 	if !degradation.Fleet {
 		c.Text += " on " + overview.Nodes(degradation.Nodes)
-		c.Cure = "ask the node owner what has changed in the rows or their labels; " + nodeStatusHint
-		a.add(c, degradation.Nodes...)
+		fix := advice.New("ask the node owner what has changed in the rows or their labels; ",
+			nodeStatusHint())
+		a.add(c, fix, degradation.Nodes...)
 		return
 	}
-	c.Cure = "check the nodes' exports; if the cause is concept drift, " + retrainHint(v.job)
+	fix := advice.New("check the nodes' exports; if the cause is concept drift, ", retrainHint(v.job))
 	if v.isUnmeasured() {
 		c.Text += fmt.Sprintf(" (release %d)", v.LiveRelease)
-		c.Cure = fmt.Sprintf("check the nodes' exports; new rows will show whether release %d "+
-			"performs better; nodes report one value per day (UTC), so this alert stays until they have "+
-			"measured it on a later day's rows", v.Release)
+		fix = advice.New("check the nodes' exports; new rows will show whether release ", v.Release,
+			" performs better; nodes report one value per day (UTC), so this alert stays until they ",
+			"have measured it on a later day's rows")
 	} else if before, ok := a.State.RollbackTarget(v.release); ok {
-		c.Cure += fmt.Sprintf("; if release %d is the cause, run choir model rollback %s --to %d",
-			v.Release, v.Model, before.Version)
+		fix = advice.New(fix, "; if release ", v.Release, " is the cause, run ",
+			advice.Choir("model rollback MODEL --to VERSION", v.Model, before.Version))
 	}
 	c.Text += "; it affects " + overview.Nodes(degradation.Nodes)
-	a.add(c, degradation.Nodes...)
+	a.add(c, fix, degradation.Nodes...)
 }
 
 // retrainHint returns advice on how to retrain a job's model on the newest rows. The job may be
 // nil.
-func retrainHint(j *state.Job) string {
+func retrainHint(j *state.Job) advice.Text {
 	switch {
 	case j.Ended() || j.MustSpec().EveryMs == 0:
-		return "retrain with choir job submit FILE; in the file, give the job a new name and set model " +
-			"to this model's name"
+		return advice.New("retrain with ", advice.Choir("job submit FILE"),
+			"; in the file, give the job a new name and set model to this model's name")
 	case j.State == state.JobPaused:
-		return "run choir job resume " + j.Name
+		return advice.New("run ", advice.Choir("job resume JOB", j.Name))
 	}
-	return "the next runs of job " + j.Name + " will train on the new data"
+	return advice.New("the next runs of job ", j.Name, " will train on the new data")
 }
 
 // firstAfter returns the first published release after the given version for which fits(release) is

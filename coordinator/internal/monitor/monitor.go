@@ -18,6 +18,7 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -65,14 +66,14 @@ type Node struct {
 // Report is the result of Assess. It holds the status overview, and each node's health report and
 // alerts.
 type Report struct {
-	Overview *choirv1.Overview
+	overview.Summary
 	nodes    []Node
 	findings []*finding
 }
 
 // finding is an alert together with the full, sorted list of affected nodes.
 type finding struct {
-	*choirv1.Concern
+	overview.Alert
 	nodes   []string
 	pattern [2]string // the text before and after the jobs' names; see addForJob
 	ofSets  bool      // raised by checkMembership
@@ -103,7 +104,14 @@ func Assess(facts Facts) *Report {
 		}
 	}
 	out.Models = a.models()
-	out.BlindSpots = slices.Concat(a.blindSpots(out.Models), a.unloggedNote(), a.ownersNote())
+	report := &Report{Summary: overview.Summary{Overview: out}, nodes: a.Nodes}
+	for _, line := range slices.Concat(a.blindSpots(out.Models), a.unloggedNote()) {
+		report.Unmonitored = append(report.Unmonitored, advice.New(line))
+	}
+	report.Unmonitored = append(report.Unmonitored, a.ownersNote()...)
+	for _, line := range report.Unmonitored {
+		out.BlindSpots = append(out.BlindSpots, line.String())
+	}
 	a.checkCluster()
 	a.checkRestores()
 	a.checkColumns()
@@ -118,9 +126,11 @@ func Assess(facts Facts) *Report {
 	slices.SortStableFunc(a.findings,
 		func(x, y *finding) int { return overview.Compare(x.Concern, y.Concern) })
 	for _, f := range a.findings {
-		out.Concerns = append(out.Concerns, f.Concern)
+		report.Alerts = append(report.Alerts, f.Alert)
 	}
-	return &Report{Overview: out, nodes: a.Nodes, findings: a.findings}
+	out.Concerns = overview.Messages(report.Alerts)
+	report.findings = a.findings
+	return report
 }
 
 // Nodes returns the nodes that are not revoked, sorted by name. Protected data has been removed
@@ -129,25 +139,25 @@ func (r *Report) Nodes() []Node { return r.nodes }
 
 // Node returns a node's health report, with protected data removed, and the alerts that affect the
 // node. The report is nil if the node has sent none or is revoked.
-func (r *Report) Node(name string) (reported *choirv1.Condition, concerns []*choirv1.Concern) {
+func (r *Report) Node(name string) (reported *choirv1.Condition, concerns []overview.Alert) {
 	if i := slices.IndexFunc(r.nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
 		reported = r.nodes[i].Condition
 	}
 	for _, f := range r.findings {
 		if _, found := slices.BinarySearch(f.nodes, name); found {
-			concerns = append(concerns, f.Concern)
+			concerns = append(concerns, f.Alert)
 		}
 	}
 	return reported, concerns
 }
 
 // add records an alert and the nodes that it affects, which must be sorted.
-func (a *assessor) add(c *choirv1.Concern, nodes ...string) *finding {
+func (a *assessor) add(c *choirv1.Concern, fix advice.Text, nodes ...string) *finding {
 	c.Nodes, c.NodeCount = slices.Clone(nodes[:min(len(nodes), maxNamedNodes)]), uint32(len(nodes))
 	if c.Job != "" && c.Jobs == nil {
 		c.Jobs = []string{c.Job}
 	}
-	f := &finding{Concern: c, nodes: nodes}
+	f := &finding{Alert: overview.Alert{Concern: c, Fix: fix}, nodes: nodes}
 	a.findings = append(a.findings, f)
 	return f
 }
@@ -160,17 +170,18 @@ func (a *assessor) checkCluster() {
 	if root, err := x509.ParseCertificate(a.State.Root); err == nil {
 		all = append(all, overview.CertificateAlert("the root certificate", root.NotAfter, a.Now,
 			overview.CertificateWarningPeriod,
-			"run choir cluster rotate-root --root-key OLD --new-root-key NEW")...)
+			advice.New("run ",
+				advice.Choir("cluster rotate-root --root-key OLD --new-root-key NEW")))...)
 	}
 	for name, join := range a.State.Joins {
-		all = append(all, &choirv1.Concern{Kind: overview.Approval,
-			Text: "coordinator " + name + " at " + join.Address + " has requested to join",
-			Cure: "run choir cluster " +
-				"approve " + name + " --root-key FILE, or reject the request with choir " +
-				"token revoke " + join.Token})
+		all = append(all, overview.Alert{
+			Concern: &choirv1.Concern{Kind: overview.Approval,
+				Text: "coordinator " + name + " at " + join.Address + " has requested to join"},
+			Fix: advice.New("run ", advice.Choir("cluster approve NAME --root-key FILE", name),
+				", or reject the request with ", advice.Choir("token revoke ID", join.Token))})
 	}
 	for _, c := range all {
-		a.add(c)
+		a.add(c.Concern, c.Fix)
 	}
 }
 

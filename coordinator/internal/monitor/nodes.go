@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/alerts"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
@@ -27,34 +28,41 @@ const (
 	// maxAlertsPerKind limits the number of alerts of one kind. Nodes describe causes in free text,
 	// so there could otherwise be one alert per node.
 	maxAlertsPerKind = 8
-
-	nodeStatusHint = "run choir node status on the node for details"
 )
+
+func nodeStatusHint() advice.Text {
+	return advice.New("run ", advice.Choir("node status"), " on the node for details")
+}
 
 // nodeProblem describes a problem with a node. Nodes with the same problem share one alert.
 type nodeProblem struct {
 	kind, model, job string
-	// `text` describes the problem; the alert shows it after the names of the affected nodes. `fix`
-	// describes how to solve the problem.
-	text, fix string
-	reason    string // why the node is excluded from the job; it follows the job's name
+	// `text` describes the problem; the alert shows it after the names of the affected nodes.
+	text   string
+	reason string // why the node is excluded from the job; it follows the job's name
 	// `worse` is true if the node has rejected a new release for performing worse than its current
 	// one.
 	worse bool
 }
 
-// nodeProblems maps each problem to the sorted names of the nodes that have it.
-type nodeProblems map[nodeProblem][]string
+// nodeProblems maps each problem to its fix and to the nodes that have it.
+type nodeProblems map[nodeProblem]affected
 
-func (t nodeProblems) add(n Node, one nodeProblem) {
-	if nodes := t[one]; len(nodes) == 0 || nodes[len(nodes)-1] != n.Name {
-		t[one] = append(nodes, n.Name)
+type affected struct {
+	nodes []string // sorted
+	fix   advice.Text
+}
+
+// add records that a node has a problem. The parts of the fix are as for advice.New.
+func (t nodeProblems) add(n Node, one nodeProblem, fix ...any) {
+	if nodes := t[one].nodes; len(nodes) == 0 || nodes[len(nodes)-1] != n.Name {
+		t[one] = affected{append(nodes, n.Name), advice.New(fix...)}
 	}
 }
 
 func (t nodeProblems) addAlerts(n Node, all ...alerts.Alert) {
 	for _, x := range all {
-		t.add(n, nodeProblem{kind: x.Code, text: x.Text, fix: x.Fix})
+		t.add(n, nodeProblem{kind: x.Code, text: x.Text}, x.Advice())
 	}
 }
 
@@ -77,15 +85,15 @@ func (a *assessor) checkNodes() {
 		if (n.Present || n.Resting) && n.CertificateExpiresMs > 0 &&
 			-a.since(n.CertificateExpiresMs) < certificateNotice {
 			found.add(n, nodeProblem{kind: overview.Certificate,
-				text: "the certificate expires within a day and has not been renewed",
-				fix:  "check the node's clock and disk; the node's log shows why the renewal fails"})
+				text: "the certificate expires within a day and has not been renewed"},
+				"check the node's clock and disk; the node's log shows why the renewal fails")
 		}
 	}
 	// A node rejects a new release that performs worse on the node's rows, and keeps serving its
 	// current release. Raise no alert if fewer than half of the nodes do this. Their live metrics
 	// will show if the older release becomes outdated.
-	maps.DeleteFunc(found, func(t nodeProblem, nodes []string) bool {
-		return t.worse && 2*len(nodes) < len(a.Nodes)
+	maps.DeleteFunc(found, func(t nodeProblem, all affected) bool {
+		return t.worse && 2*len(all.nodes) < len(a.Nodes)
 	})
 	a.addOffline(silent, longest)
 	a.addNodeProblems(found)
@@ -113,30 +121,29 @@ func (a *assessor) addOffline(nodes []string, longest time.Duration) {
 	if len(nodes) == 0 {
 		return
 	}
-	span, node := "up to "+overview.FormatDuration(longest), "NODE"
+	span, node := "up to "+overview.FormatDuration(longest), ""
 	if len(nodes) == 1 {
 		span, node = overview.FormatDuration(longest), nodes[0]
 	}
 	c := &choirv1.Concern{Kind: overview.Silent, Critical: 2*len(nodes) > len(a.Nodes),
-		Text: overview.Nodes(nodes) + ": offline for " + span,
-		Cure: "check the machine and its network connection; if it is permanently gone, run choir " +
-			"cluster revoke " + node}
+		Text: overview.Nodes(nodes) + ": offline for " + span}
 	if down := a.unreachable(); len(down) > 0 {
 		c.Text += ", or last in contact with " + overview.Names(down) + " (unreachable)"
 	}
-	a.add(c, nodes...)
+	a.add(c, advice.New("check the machine and its network connection; if it is permanently gone, ",
+		"run ", advice.Choir("cluster revoke NODE", node)), nodes...)
 }
 
 func (a *assessor) checkFiles(n Node, found nodeProblems) {
 	if why := reasonpb.Trouble(n.Report); why.Is(reasons.SawFork) {
-		found.add(n, nodeProblem{kind: overview.Fork, text: why.String(),
-			fix: "save the evidence by running choir node head FILE on the node, and notify the privacy " +
-				"officer; docs/how-to/backup.md explains how to verify and resolve a fork"})
+		found.add(n, nodeProblem{kind: overview.Fork, text: why.String()},
+			"save the evidence by running ", advice.Choir("node head FILE"), " on the node, and notify ",
+			"the privacy officer; docs/how-to/backup.md explains how to verify and resolve a fork")
 	}
 	if damage := n.Report.GetDamage(); damage != "" {
-		found.add(n, nodeProblem{kind: overview.Damage, text: damage,
-			fix: "run choir node status on the node to see how to repair the damage (for example with " +
-				"choir data repair)"})
+		found.add(n, nodeProblem{kind: overview.Damage, text: damage},
+			"run ", advice.Choir("node status"), " on the node to see how to repair the damage (for ",
+			"example with ", advice.Choir("data repair"), ")")
 	}
 	if n.Condition.GetDiskLow() {
 		found.addAlerts(n, alerts.LowDisk())
@@ -171,12 +178,12 @@ func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found 
 		}
 		meant := func(r state.Release) bool { return r.Version <= u.Due && r.Gets(n.Name) }
 		one := nodeProblem{kind: overview.Blocked, model: u.Model,
-			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason),
-			fix:  "fix the cause; " + nodeStatusHint}
+			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason)}
+		fix := advice.New("fix the cause; ", nodeStatusHint())
 		if !notRejectedByAll[u.Model] {
-			one.fix = "check recent changes to the job and to the nodes' rows; run choir node status " +
-				"on a node to see the comparison, and how to serve the release anyway"
-			found.add(n, one)
+			found.add(n, one, "check recent changes to the job and to the nodes' rows; run ",
+				advice.Choir("node status"),
+				" on a node to see the comparison, and how to serve the release anyway")
 			continue
 		}
 		missed := a.firstAfter(u.Model, u.Version, meant)
@@ -186,14 +193,14 @@ func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found 
 		if reasonpb.Of(u).Is(reasons.DoesWorse) {
 			missed = a.firstAfter(u.Model, missed.Version, meant)
 			one.worse = true
-			one.fix = "check the nodes' rows and labels; if they are correct, train a separate model for " +
-				"these nodes"
+			fix = advice.New("check the nodes' rows and labels; if they are correct, train a separate ",
+				"model for these nodes")
 			if missed.Version == 0 {
 				continue
 			}
 		}
 		if missed.Version == 0 || a.since(a.Dates.ReleaseTime(missed)) > blockedTimeout {
-			found.add(n, one)
+			found.add(n, one, fix)
 		}
 	}
 }
@@ -203,30 +210,31 @@ func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found 
 // share one summary alert.
 func (a *assessor) addNodeProblems(found nodeProblems) {
 	byCount := slices.SortedFunc(maps.Keys(found), func(x, y nodeProblem) int {
-		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text),
-			cmp.Compare(x.reason, y.reason))
+		return cmp.Or(cmp.Compare(len(found[y].nodes), len(found[x].nodes)),
+			cmp.Compare(x.text, y.text), cmp.Compare(x.reason, y.reason))
 	})
 	reported, others := map[string]int{}, map[string][]string{}
 	for _, t := range byCount {
 		reported[t.kind]++
 		if reported[t.kind] > maxAlertsPerKind {
-			others[t.kind] = append(others[t.kind], found[t]...)
+			others[t.kind] = append(others[t.kind], found[t].nodes...)
 			continue
 		}
 		c := &choirv1.Concern{Kind: t.kind, Critical: t.kind == overview.Fork, Model: t.model,
-			Job: t.job, Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.fix}
+			Job: t.job, Text: overview.Nodes(found[t].nodes) + ": " + t.text}
 		if t.kind == overview.Excluded && t.job != "" {
 			before := c.Text
 			c.Text = t.reason
-			a.addForJob(c, before, found[t]...)
+			a.addForJob(c, found[t].fix, before, found[t].nodes...)
 		} else {
-			a.add(c, found[t]...)
+			a.add(c, found[t].fix, found[t].nodes...)
 		}
 	}
 	for kind, nodes := range others {
 		nodes = sortedSet(nodes)
-		a.add(&choirv1.Concern{Kind: kind, Cure: nodeStatusHint, Text: overview.Nodes(nodes) + ": " +
-			format.Count(reported[kind]-maxAlertsPerKind, "more alert") + " of this kind"}, nodes...)
+		a.add(&choirv1.Concern{Kind: kind, Text: overview.Nodes(nodes) + ": " +
+			format.Count(reported[kind]-maxAlertsPerKind, "more alert") + " of this kind"},
+			nodeStatusHint(), nodes...)
 	}
 }
 

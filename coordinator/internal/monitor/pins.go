@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
@@ -45,8 +46,9 @@ func (a *assessor) addStalePins() {
 	a.add(&choirv1.Concern{Kind: overview.Stalled, Job: jobs[0], Jobs: jobs,
 		Model: a.State.Jobs[jobs[0]].MustSpec().Model,
 		Text: overview.Jobs(jobs) + " cannot complete rounds: too few of the participating nodes have " +
-			"pinned each other" + strings.Join(files[:min(len(files), maxNamedPins)], ""),
-		Cure: "ask the owners to correct their peers files with the output of choir node fingerprint " +
-			"on each peer, because a restored node has a new fingerprint. Pinned peers must also be " +
-			"online. The alert clears when an automatic retry succeeds"})
+			"pinned each other" + strings.Join(files[:min(len(files), maxNamedPins)], "")},
+		advice.New("ask the owners to correct their peers files with the output of ",
+			advice.Choir("node fingerprint"), " on each peer, because a restored node has a new ",
+			"fingerprint. Pinned peers must also be online. The alert clears when an automatic retry ",
+			"succeeds"))
 }

@@ -38,7 +38,7 @@ func (a *assessor) checkPredictionLogs(v *modelView) {
 	raise := func(x alerts.Alert, nodes []string) {
 		if len(nodes) > 0 {
 			a.add(&choirv1.Concern{Kind: x.Code, Critical: x.Code == overview.LateInput, Model: v.Model,
-				Job: v.Job, Text: overview.Nodes(nodes) + ": " + x.Text, Cure: x.Fix}, nodes...)
+				Job: v.Job, Text: overview.Nodes(nodes) + ": " + x.Text}, x.Advice(), nodes...)
 		}
 	}
 	raise(alerts.LateInputs(v.Model, v.Job, v.logs.lateInputs), v.logs.lateNodes)

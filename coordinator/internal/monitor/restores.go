@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/overview"
 	"choir.example/privacy/audit"
@@ -26,7 +27,8 @@ func (a *assessor) checkRestores() {
 
 func (a *assessor) checkInherited(n Node, s audit.Succession, next oversight.FollowUps) {
 	var open []uint64
-	lost, repeats := "", map[uint64]uint64{}
+	var lost advice.Text
+	repeats := map[uint64]uint64{}
 	for _, o := range a.State.Orders {
 		// A node that has moved answers by itself, once it runs and the order's delay is over.
 		moving := s.Basis == audit.BasisFinal && (!n.Present || a.since(o.Order.TimeMS) < weekend)
@@ -43,14 +45,15 @@ func (a *assessor) checkInherited(n Node, s audit.Succession, next oversight.Fol
 		}
 		if slices.Contains(o.Outstanding(), s.From) &&
 			o.Answers[s.From].Outcome != audit.OutcomeUnverified {
-			lost = fmt.Sprintf("; if %s is lost, run choir cluster revoke %[1]s, and have the officer "+
-				"run choir privacy close %[1]s --reason TEXT", s.From)
+			lost = advice.New("; if ", s.From, " is lost, run ", advice.Choir("cluster revoke NODE", s.From),
+				", and have the officer run ", advice.Choir("privacy close NODE --reason TEXT", s.From))
 		}
 	}
 	if len(open)+len(repeats) == 0 {
 		return
 	}
-	verb, cure := "restored", "keep the node running until its owner's cancellation delay is over"
+	verb := "restored"
+	fix := advice.New("keep the node running until its owner's cancellation delay is over")
 	if s.Basis == audit.BasisFinal {
 		verb = "took over"
 	}
@@ -58,10 +61,10 @@ func (a *assessor) checkInherited(n Node, s audit.Succession, next oversight.Fol
 		n.Name, verb, s.From)
 	if len(open) > 0 {
 		text += "; this reopened erasure " + oversight.OrderNumbers(open)
-		cure = oversight.AskToRepeat(open)
+		fix = oversight.AskToRepeat(open)
 	}
 	if len(repeats) > 0 {
 		text += "; " + oversight.DescribeRepeats(repeats)
 	}
-	a.add(&choirv1.Concern{Kind: overview.Restore, Text: text, Cure: cure + lost}, n.Name)
+	a.add(&choirv1.Concern{Kind: overview.Restore, Text: text}, advice.New(fix, lost), n.Name)
 }

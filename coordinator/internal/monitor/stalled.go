@@ -8,6 +8,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
@@ -21,8 +22,9 @@ const addValidationRows = "import more rows on the nodes, so that their validati
 type stall struct {
 	// `text` describes the problem. The alert shows it after the job's name. `fix` describes how to
 	// solve the problem.
-	text, fix string
-	nodes     []string
+	text  string
+	fix   advice.Text
+	nodes []string
 }
 
 // stallOf returns the reason why a running job cannot start a round or publish a release. It
@@ -32,19 +34,21 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	switch {
 	case o.Update != "" && j.Update.AwaitsRegrouping():
 		return &stall{text: "cannot start a round until it has switched to secure aggregation",
-			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
+			fix: advice.New("run ", advice.Choir("job regroup JOB", j.Name),
+				", which first explains what regrouping would reveal")}
 	case o.Update != "":
-		return &stall{text: o.Update, fix: "resolve the issue that blocks the job's update"}
+		return &stall{text: o.Update,
+			fix: advice.New("resolve the issue that blocks the job's update")}
 	case o.Devices != "" && j.Wakes == 0:
 		return &stall{text: o.Devices, fix: fixForDevices(j)}
 	case o.NoSet != "":
-		return &stall{text: "cannot publish a release: " + o.NoSet, fix: rounds.FixForNoSet}
+		return &stall{text: "cannot publish a release: " + o.NoSet, fix: advice.New(rounds.FixForNoSet)}
 	// A spent privacy budget stalls only a recurring job, which waits until budget is available
 	// again. Any other job ends instead.
 	case o.Budget != "" && j.MustSpec().EveryMs > 0:
 		return &stall{text: "cannot start a round: " + o.Budget,
-			fix: "wait until the days with no budget left have dropped out of the job's window of recent " +
-				"days, or run choir job stop " + j.Name}
+			fix: advice.New("wait until the days with no budget left have dropped out of the job's ",
+				"window of recent days, or run ", stopCommand(j))}
 	case j.Wakes == 0 && o.Parties > 0:
 		return cmp.Or(a.tooFewParties(j), a.tooFewNodes(j))
 	case j.Wakes == 0:
@@ -53,61 +57,64 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return nil // The job is not stalled, because a run with its changed settings is about to start.
 	case a.isOnHold(j):
 		_, reason := a.State.Result(j)
-		return &stall{text: "cannot start a run: " + reason, fix: "fix the cause" + thenRun(j)}
+		return &stall{text: "cannot start a run: " + reason,
+			fix: advice.New("fix the cause", thenRun(j))}
 	case o.Quorum != "" && a.isRunDue(j):
 		return a.unlessStarting(&stall{text: "cannot publish a release: " + o.Quorum, nodes: o.Missing,
-			fix: "start the missing nodes; the job then retries automatically"})
+			fix: advice.New("start the missing nodes; the job then retries automatically")})
 	case a.lacksFirstEvaluation(j) != nil:
 		return a.lacksFirstEvaluation(j)
 	case j.Ending.Outcome == state.RunHeld && a.isRunDue(j):
 		return &stall{text: "cannot publish a release: " + j.Why().String(), nodes: o.Missing,
-			fix: "start the missing nodes, or " + addValidationRows + "; the job retries automatically"}
+			fix: advice.New("start the missing nodes, or ", addValidationRows,
+				"; the job retries automatically")}
 	case j.Ending.Outcome == state.RunLost && !j.Plan.Trial && a.wasNotEvaluated(j):
 		_, reason := a.State.Result(j)
 		return &stall{text: "could not evaluate its last run: " + reason,
-			fix: addValidationRows + thenRun(j)}
+			fix: advice.New(addValidationRows, thenRun(j))}
 	}
 	return nil
 }
 
 // fixForDevices returns the fix for a job with too few devices. It advises a new job only if that
 // costs neither privacy budget nor unused rows.
-func fixForDevices(j *state.Job) string {
-	const enrol = "enrol more devices with choir token create --role device"
+func fixForDevices(j *state.Job) advice.Text {
+	enrol := advice.New("enrol more devices with ", advice.Choir("token create --role device"))
 	switch d := j.Declared(); {
 	case d.Central():
-		return enrol + ", and keep the job running; a new job would spend the devices' epsilon again"
+		return advice.New(enrol,
+			", and keep the job running; a new job would spend the devices' epsilon again")
 	case d.MasksDevices():
-		return enrol + ", or wait until enough are online together and have new rows. Submitting the " +
-			"job again does not free the used rows, but " + rounds.FixForUsedRows
+		return advice.New(enrol, ", or wait until enough are online together and have new rows. ",
+			"Submitting the job again does not free the used rows, but ", rounds.FixForUsedRows)
 	}
-	return enrol + "; or run choir job stop " + j.Name + ", and submit a job with a lower " +
-		"minimum_cohort or minimum_validation_rows"
+	return advice.New(enrol, "; or run ", stopCommand(j),
+		", and submit a job with a lower minimum_cohort or minimum_validation_rows")
 }
 
 // tooFewParties describes why a job's first round still waits for its parties. It returns nil if
 // they have all joined, unless the round keeps failing.
 func (a *assessor) tooFewParties(j *state.Job) *stall {
 	o, spec := a.Outlooks[j.Name], j.MustSpec()
-	without := "; to start with fewer, lower parties in the job file and "
+	without := advice.New("; to start with fewer, lower parties in the job file and ")
 	if spec.EveryMs > 0 {
-		without += "run choir job update " + j.Name + " JOBFILE"
+		without = advice.New(without, "run ", advice.Choir("job update JOB JOBFILE", j.Name))
 	} else {
-		without += "submit it under a new name, after choir job stop " + j.Name
+		without = advice.New(without, "submit it under a new name, after ", stopCommand(j))
 	}
 	if o.Parties <= int(spec.MinimumCohort) {
-		without = ""
+		without = nil
 	}
 	if o.Joined < o.Parties {
 		return a.unlessStarting(&stall{nodes: o.Missing,
 			text: "cannot start a round: " + rounds.DescribeParties(o.Joined, o.Parties, o.Missing),
-			fix: "training starts automatically when each party has joined, imported its rows and is " +
-				"online" + without})
+			fix: advice.New("training starts automatically when each party has joined, imported its ",
+				"rows and is online", without)})
 	}
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Phase == state.PhaseAbandoned && len(j.Rounds) >= int(spec.MaxAttempts) {
 			return &stall{text: "cannot complete its first round: " + r.Reason,
-				fix: "fix the cause, and the job retries automatically" + peersHint(j) + without}
+				fix: advice.New("fix the cause, and the job retries automatically", peersHint(j), without)}
 		}
 	}
 	return nil
@@ -122,12 +129,13 @@ func (a *assessor) tooFewNodes(j *state.Job) *stall {
 	}
 	text := fmt.Sprintf("cannot start a round: it needs %s, but only %d can participate",
 		format.Count(o.Needed, "node"), o.Available)
-	fix := "start the missing nodes; if they are already running, run choir job show " + j.Name +
-		" to see why they do not participate"
+	fix := advice.New("start the missing nodes; if they are already running, run ",
+		advice.Choir("job show JOB", j.Name), " to see why they do not participate")
 	if o.Available+len(o.Missing) < o.Needed {
-		fix = "enrol more nodes that are eligible for the job"
+		fix = advice.New("enrol more nodes that are eligible for the job")
 		if !j.Declared().Masks.On || o.Needed > j.SmallestSet() {
-			fix += "; or run choir job stop " + j.Name + ", and submit a job with a lower minimum_cohort"
+			fix = advice.New(fix, "; or run ", stopCommand(j),
+				", and submit a job with a lower minimum_cohort")
 		}
 	}
 	if len(o.Missing) > 0 {
@@ -189,11 +197,11 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 // thenRun returns the last part of an alert's advice, for a fix that takes effect only in the job's
 // next run. The text tells the operator how to start a run now. If the job cannot be run early, the
 // text says that the alert will clear with the next run.
-func thenRun(j *state.Job) string {
+func thenRun(j *state.Job) advice.Text {
 	// An operator cannot start an early run of a job that is masked, private or approved by an
 	// officer.
 	if j.Approved != "" || j.Declared().Guarded() {
-		return "; the alert clears with the job's next run"
+		return advice.New("; the alert clears with the job's next run")
 	}
-	return "; then run choir job continue " + j.Name
+	return advice.New("; then run ", advice.Choir("job continue JOB", j.Name))
 }

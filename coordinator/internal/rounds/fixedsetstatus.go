@@ -83,7 +83,7 @@ func (u *unmasking) whyUnevaluated(
 // fixForMissing returns the advice for a job whose fixed sets lack the given members.
 func fixForMissing(s *state.State, j *state.Job, missing []string) string {
 	absent := setOf(missing)
-	return membershipOf(s, j, func(node string) bool { return !absent[node] }).Fix()
+	return membershipOf(s, j, func(node string) bool { return !absent[node] }).Fix().String()
 }
 
 // WithoutSet returns notes for a job's status about online nodes that cannot join a fixed set until
@@ -95,7 +95,7 @@ func WithoutSet(
 	newcomers, moved, exposed := withoutSet(s, j, all, leftOut)
 	const note = "no fixed set contains %s, so evaluations, statistics, counts and trees do not " +
 		"include their rows; %s"
-	regroup := " " + regroupAll
+	regroup := " " + regroupAll().String()
 	if j.Ended() {
 		regroup = " choir job regroup " + j.Name
 	}

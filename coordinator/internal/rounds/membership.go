@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/advice"
 )
 
 // Membership describes how a masked job's fixed sets differ from the nodes that it can use. Alerts,
@@ -68,57 +69,59 @@ func (m Membership) Changed() bool {
 func (m Membership) OnlyOffline() bool {
 	absent := len(m.Absent)
 	m.Absent = nil
-	return absent > 0 && absent <= m.spare && m.Changed() && m.Obstacle() == ""
+	return absent > 0 && absent <= m.spare && m.Changed() && m.Obstacle() == nil
 }
 
-const regroupAll = "choir job regroup --all"
+func regroupAll() advice.Text { return advice.Choir("job regroup --all") }
 
 // Fix returns the steps that give the job complete sets.
-func (m Membership) Fix() string {
-	if first := m.Obstacle(); first != "" {
+func (m Membership) Fix() advice.Text {
+	if first := m.Obstacle(); first != nil {
 		return first
 	}
-	return "run " + regroupAll + ", which first explains what regrouping would reveal"
+	return advice.New("run ", regroupAll(), ", which first explains what regrouping would reveal")
 }
 
-// Obstacle is like Fix, but returns "" if choir job regroup --all is the only step.
-func (m Membership) Obstacle() string {
-	const then = "then run " + regroupAll
+// Obstacle is like Fix, but returns nil if choir job regroup --all is the only step.
+func (m Membership) Obstacle() advice.Text {
+	then := advice.New("; then run ", regroupAll())
 	switch {
 	case len(m.Replaced) > 0:
-		return "run " + revokeCommand(m.Replaced) + ", so that restored rows count only once; " + then
+		return advice.New("run ", revokeCommand(m.Replaced), ", so that restored rows count only once",
+			then)
 	case m.spare < 0:
-		return "too few parties are left, so regrouping alone cannot help: " + invite(-m.spare) +
-			"; " + then
+		return advice.New("too few parties are left, so regrouping alone cannot help: ",
+			invite(-m.spare), then)
 	case m.noSet != "":
-		return m.noSet + "; " + FixForNoSet + "; " + then
+		return advice.New(m.noSet, "; ", FixForNoSet, then)
 	case len(m.Absent) > 0:
-		start := "start " + firstNames(m.Absent) + " (if running, see choir node status there; if " +
-			"moving, run choir join on the new machine)"
-		revoke := "if permanently gone, run " + revokeCommand(m.Absent)
+		start := advice.New("start ", firstNames(m.Absent), " (if running, see ",
+			advice.Choir("node status"), " there; if moving, run ", advice.Choir("join FILE"),
+			" on the new machine)")
+		revoke := advice.New("if permanently gone, run ", revokeCommand(m.Absent))
 		if lacking := len(m.Absent) - m.spare; lacking > 0 {
-			revoke += " and " + invite(lacking)
+			revoke = advice.New(revoke, " and ", invite(lacking))
 		}
-		revoke += "; " + then
+		revoke = advice.New(revoke, then)
 		if m.OnlyOffline() {
-			revoke += ". To go ahead without them, add --even-if-offline"
+			revoke = advice.New(revoke, ". To go ahead without them, add --even-if-offline")
 		}
 		if m.Changed() {
-			return "first " + start + " or, " + revoke
+			return advice.New("first ", start, " or, ", revoke)
 		}
-		return start + ", and training continues automatically. Only " + revoke
+		return advice.New(start, ", and training continues automatically. Only ", revoke)
 	case m.Separate:
-		return "the job cannot use the same sets as the other jobs on its table; see choir job " +
-			"regroup " + m.job
+		return advice.New("the job cannot use the same sets as the other jobs on its table; see ",
+			advice.Choir("job regroup JOB", m.job))
 	}
-	return ""
+	return nil
 }
 
-func revokeCommand(nodes []string) string {
+func revokeCommand(nodes []string) advice.Text {
 	if len(nodes) == 1 {
-		return "choir cluster revoke " + nodes[0]
+		return advice.Choir("cluster revoke NODE", nodes[0])
 	}
-	return "choir cluster revoke NODE for " + firstNames(nodes)
+	return advice.New(advice.Choir("cluster revoke NODE"), " for ", firstNames(nodes))
 }
 
 // invite returns the step that adds n parties.

@@ -1,13 +1,12 @@
 package livequality
 
 import (
-	"cmp"
-	"fmt"
 	"math"
 	"strings"
 	"time"
 	"unicode"
 
+	"choir.example/internal/present/advice"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -22,16 +21,18 @@ const (
 
 // SkewHint is the advice for a column in which prediction requests differ from the training rows.
 // `job` is the name of the model's job, or "" if it is not known.
-func SkewHint(job string) string {
-	return "if the column is known only after the outcome, predictions are worse than the metrics " +
-		"show; " + RemoveInputHint(job) + ". Otherwise, check the application that sends the requests"
+func SkewHint(job string) advice.Text {
+	return advice.New("if the column is known only after the outcome, predictions are worse than ",
+		"the metrics show; ", RemoveInputHint(job),
+		". Otherwise, check the application that sends the requests")
 }
 
 // RemoveInputHint says how to make a recurring job train without an input. `job` may be "".
-func RemoveInputHint(job string) string {
-	return fmt.Sprintf("to retrain without it, move it from columns to ignore in schema.yaml, then "+
-		"run choir job update %s job.yaml --narrow and choir job continue %[1]s (a masked, private "+
-		"or approved job instead waits for its next run)", cmp.Or(job, "JOB"))
+func RemoveInputHint(job string) advice.Text {
+	return advice.New("to retrain without it, move it from columns to ignore in schema.yaml, ",
+		"then run ", advice.Choir("job update JOB job.yaml --narrow", job), " and ",
+		advice.Choir("job continue JOB", job),
+		" (a masked, private or approved job instead waits for its next run)")
 }
 
 // OpenRowsHint is the advice for predictions whose rows already count as final.

@@ -1,9 +1,9 @@
 package oversight
 
 import (
-	"fmt"
 	"slices"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 )
@@ -51,7 +51,7 @@ func (o Order) awaitsFormerMember() bool {
 }
 
 // Caveats returns up to three sentences on where rows may remain even if no order is open.
-func Caveats(moves audit.Moves, erasures ...Order) (lines []string) {
+func Caveats(moves audit.Moves, erasures ...Order) (lines []advice.Text) {
 	var unfinished, unverified []string
 	var byID []uint64
 	for _, m := range moves {
@@ -69,19 +69,20 @@ func Caveats(moves audit.Moves, erasures ...Order) (lines []string) {
 		}
 	}
 	if len(unfinished) > 0 {
-		lines = append(lines, fmt.Sprintf("Unfinished moves: %s. An old machine holds its rows until "+
-			"its owner runs choir node move --finish, or choir node leave on a retired node.",
-			JoinFirst(unfinished, maxInCaveat)))
+		lines = append(lines, advice.New("Unfinished moves: ", JoinFirst(unfinished, maxInCaveat),
+			". An old machine holds its rows until its owner runs ",
+			advice.Choir("node move --finish CODE"), ", or ", advice.Choir("node leave"),
+			" on a retired node."))
 	}
 	if len(unverified) > 0 {
 		slices.Sort(unverified)
-		lines = append(lines, fmt.Sprintf("Closed as unverified, so rows may remain: %s.",
-			JoinFirst(slices.Compact(unverified), maxInCaveat)))
+		lines = append(lines, advice.New("Closed as unverified, so rows may remain: ",
+			JoinFirst(slices.Compact(unverified), maxInCaveat), "."))
 	}
 	if len(byID) > 0 {
-		lines = append(lines, fmt.Sprintf("Devices search only for the given id, and keep rows under "+
-			"any other id (order numbers: %s). To erase all rows, use choir privacy erase --device NAME.",
-			JoinFirst(byID, maxInCaveat)))
+		lines = append(lines, advice.New("Devices search only for the given id, and keep rows under ",
+			"any other id (order numbers: ", JoinFirst(byID, maxInCaveat), "). To erase all rows, use ",
+			advice.Choir("privacy erase --device NAME"), "."))
 	}
 	return lines
 }

@@ -2,6 +2,7 @@ package oversight
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"choir.example/internal/present/format"
@@ -64,6 +65,20 @@ func OrderOf(s audit.OrderState, departed func(node string) bool, next FollowUps
 // Done returns the number of nodes that have confirmed the order as done.
 func (o Order) Done() int { return len(o.Nodes) - len(o.Outstanding) - len(o.Unverified) }
 
+// awaitsDelay reports whether an erasure may still be in a member's cancellation delay.
+func (o Order) awaitsDelay() bool {
+	return o.Model == "" && o.Device == "" && slices.ContainsFunc(o.Outstanding,
+		func(n Outstanding) bool { return n.Outcome == "" && !n.Revoked })
+}
+
+// needsRepeat reports whether a member may be unable to confirm an erasure unless it is repeated.
+func (o Order) needsRepeat() bool {
+	return o.Model == "" && slices.ContainsFunc(o.Outstanding, func(n Outstanding) bool {
+		return !n.Revoked && !n.IsPending() &&
+			(n.Outcome == audit.OutcomeLost || n.Outcome == audit.OutcomeInherited)
+	})
+}
+
 // What describes the order and its reason in one line.
 func (o Order) What() string {
 	text := "erase a customer"
@@ -92,9 +107,9 @@ func (n Outstanding) String() string {
 		audit.OutcomeMoved:     "has moved, and its old machine may still hold the rows",
 		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
 		audit.OutcomeLost: "the node cannot carry out the order, for example after it was restored " +
-			"from a backup; run choir privacy erase --again",
+			"from a backup; repeat the order",
 		audit.OutcomeInherited: "holds rows restored from another node that the order covers; " +
-			"run choir privacy erase --again",
+			"repeat the order",
 	}[n.Outcome]
 	switch {
 	case n.Revoked && n.Outcome == "":
@@ -107,8 +122,8 @@ func (n Outstanding) String() string {
 	case n.RepeatedAs > 0 && n.Outcome == audit.OutcomeInherited:
 		why = fmt.Sprintf("repeated as order %d; see that order", n.RepeatedAs)
 	case n.MovedIn:
-		why = "took over the rows in a move; it confirms by itself five minutes after choir node " +
-			"erasures stops listing the order there, and otherwise needs choir privacy erase --again"
+		why = "took over the rows in a move; it confirms by itself five minutes after the order " +
+			"stops being pending there; otherwise repeat the order"
 	}
 	return fmt.Sprintf("%s (%s)", n.Node, why)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/present/advice"
 	"choir.example/privacy/audit"
 )
 
@@ -66,7 +67,12 @@ func DescribeRepeats(repeats map[uint64]uint64) string {
 }
 
 // AskToRepeat returns the fix for one or more reopened orders.
-func AskToRepeat(numbers []uint64) string {
-	return fmt.Sprintf("ask an officer to repeat %s, as in choir privacy erase --again %d "+
-		"--owner-file FILE", OrderNumbers(numbers), numbers[0])
+func AskToRepeat(numbers []uint64) advice.Text {
+	return advice.New("ask an officer to repeat ", OrderNumbers(numbers), ", as in ",
+		repeatCommand(fmt.Sprint(numbers[0])))
+}
+
+// repeatCommand returns the command that repeats an erasure order. `order` may be "".
+func repeatCommand(order string) advice.Text {
+	return advice.Choir("privacy erase --again ORDER --owner-file FILE", order)
 }

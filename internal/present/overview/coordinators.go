@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/present/advice"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -16,23 +17,26 @@ const Unreachable = "unreachable"
 
 // CoordinatorAlerts returns the alerts about coordinators. It does not depend on a leader, so choir
 // status calls it directly when there is no leader.
-func CoordinatorAlerts(replicas []*choirv1.ReplicaStatus, now time.Time) (all []*choirv1.Concern) {
+func CoordinatorAlerts(replicas []*choirv1.ReplicaStatus, now time.Time) (all []Alert) {
 	for _, r := range replicas {
 		switch {
 		case r.State == Unreachable:
-			all = append(all, &choirv1.Concern{Kind: Coordinator, Critical: true,
-				Text: fmt.Sprintf("coordinator %s at %s is not responding", r.Name, r.Address),
-				Cure: fmt.Sprintf("start the coordinator; if its disk is lost, run choir cluster remove %s "+
-					"and let it join again", r.Name)})
+			all = append(all, Alert{
+				Concern: &choirv1.Concern{Kind: Coordinator, Critical: true,
+					Text: fmt.Sprintf("coordinator %s at %s is not responding", r.Name, r.Address)},
+				Fix: advice.New("start the coordinator; if its disk is lost, run ",
+					advice.Choir("cluster remove NAME", r.Name), " and let it join again")})
 		case r.Trouble != "":
-			all = append(all, &choirv1.Concern{Kind: Coordinator,
-				Text: fmt.Sprintf("coordinator %s: %s", r.Name, r.Trouble),
-				Cure: "check the coordinator's log; to clear a disk alert, restart the coordinator"})
+			all = append(all, Alert{
+				Concern: &choirv1.Concern{Kind: Coordinator,
+					Text: fmt.Sprintf("coordinator %s: %s", r.Name, r.Trouble)},
+				Fix: advice.New("check the coordinator's log; to clear a disk alert, restart the ",
+					"coordinator")})
 		}
 		if r.ExpiresMs > 0 {
 			all = append(all, CertificateAlert("the certificate of coordinator "+r.Name,
 				time.UnixMilli(r.ExpiresMs), now, CertificateWarningPeriod,
-				"run choir cluster renew "+r.Name+" --root-key FILE")...)
+				advice.New("run ", advice.Choir("cluster renew NAME --root-key FILE", r.Name)))...)
 		}
 	}
 	return all
@@ -40,10 +44,10 @@ func CoordinatorAlerts(replicas []*choirv1.ReplicaStatus, now time.Time) (all []
 
 // CertificateAlert returns an alert if a certificate expires within the notice period. The alert is
 // critical if less than a week remains. The first argument names the certificate in the alert's
-// text, and hint is the suggested fix.
+// text.
 func CertificateAlert(
-	what string, ends, now time.Time, notice time.Duration, hint string,
-) []*choirv1.Concern {
+	what string, ends, now time.Time, notice time.Duration, fix advice.Text,
+) []Alert {
 	left, verb := ends.Sub(now), " expires "
 	if left >= notice {
 		return nil
@@ -51,6 +55,7 @@ func CertificateAlert(
 	if left <= 0 {
 		verb = " expired "
 	}
-	return []*choirv1.Concern{{Kind: Certificate, Critical: left < 7*24*time.Hour, Cure: hint,
-		Text: what + verb + RelativeTime(ends.UnixMilli(), now.UnixMilli())}}
+	return []Alert{{Fix: fix, Concern: &choirv1.Concern{Kind: Certificate,
+		Critical: left < 7*24*time.Hour,
+		Text:     what + verb + RelativeTime(ends.UnixMilli(), now.UnixMilli())}}}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -80,7 +81,7 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 	learn, widen := "submit a new job", "submit a new job with --schema FILE"
 	if recurs {
 		learn = "the next run trains on the corrected rows"
-		widen = "run " + MergeCommand(name)
+		widen = "run " + MergeCommand(name).String()
 	}
 	if recurs && external {
 		widen = "stop this job and submit a new job for the same model; give the new job a different " +
@@ -120,12 +121,14 @@ func AwaitProposals(proposed bool) string {
 }
 
 // ExportCommand returns the command that writes a table's schema to a file for use in a job.
-func ExportCommand(table string) string {
-	return "choir data schema --table " + table + " -o json > FILE"
+func ExportCommand(table string) advice.Text {
+	return advice.Choir("data schema --table TABLE -o json > FILE", table)
 }
 
 // MergeCommand returns the command that adds the files from ExportCommand to a job's schema.
-func MergeCommand(job string) string { return "choir job update " + job + " --merge FILE..." }
+func MergeCommand(job string) advice.Text {
+	return advice.Choir("job update JOB --merge FILE...", job)
+}
 
 // DescribeNewItems replaces DescribeExcluded for a basket recommender. It reads rows in the table's
 // own schema, so only unlisted items affect it.

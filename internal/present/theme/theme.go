@@ -9,6 +9,7 @@ import (
 	_ "embed"
 	"html/template"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/plot"
 )
 
@@ -25,10 +26,9 @@ type Fact struct{ Name, Value, Note, Link string }
 func Style() string { return style + plot.Style }
 
 // New returns an empty template that can use the components. A standalone page can inline the style
-// sheet with the function `style`. The function `commands` marks the commands in a sentence.
+// sheet with the function `style`. The function `choir` draws a command; see [advice.Funcs].
 func New(name string) *template.Template {
 	return template.Must(template.New(name).Funcs(template.FuncMap{
-		"style":    func() template.CSS { return template.CSS(Style()) },
-		"commands": func(text string) template.HTML { return MarkCommands(text, "") },
-	}).Parse(components))
+		"style": func() template.CSS { return template.CSS(Style()) },
+	}).Funcs(advice.Funcs()).Parse(components))
 }

@@ -42,7 +42,8 @@ func (f Findings) Lines() (lines []string) {
 		}
 		lines = append(lines, line)
 	}
-	export := schemafit.AwaitProposals(f.Proposed) + "run " + schemafit.ExportCommand(f.Table)
+	export := schemafit.AwaitProposals(f.Proposed) + "run " +
+		schemafit.ExportCommand(f.Table).String()
 	if f.Baskets && f.LeftOutRows > 0 {
 		lines = append(lines, fmt.Sprintf("job %s: %s. To train on them, %s and send FILE to the "+
 			"job's operator", f.Job, schemafit.DescribeNewItems(f.LeftOutRows), export))

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/alerts"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/schemafit"
@@ -34,7 +35,7 @@ func (w *Monitor) alertsOf(
 		func(a, b Period) int { return a.Day.Compare(b.Day) })
 	if len(m.LateInputs) > 0 {
 		late := alerts.LateInputs(m.Model, "", m.LateInputs)
-		late.Fix += askOperator
+		late = late.WithFix(late.Advice(), askOperator)
 		all, periods = append(all, late), nil // the late inputs explain bad live results
 	}
 	if m.StaleHistory {
@@ -72,14 +73,14 @@ func (w *Monitor) driftAlerts(
 		}
 		done = append(done, first.Column)
 		d, details := w.driftOf(h, first.Column)
-		learn := "the job must train on them"
+		learn := advice.New("the job must train on them")
 		if d.Unknown {
-			learn = "run " + schemafit.ExportCommand(table) + ", and add the values with " +
-				schemafit.MergeCommand("JOB")
+			learn = advice.New("run ", schemafit.ExportCommand(table), ", and add the values with ",
+				schemafit.MergeCommand(""))
 		}
 		text, fix := d.Describe(first.Column, m.Model, "", learn)
 		all = append(all, alerts.Alert{Code: overview.Drift, Model: m.Model,
-			Text: text + ": " + strings.Join(details, "; "), Fix: fix + askOperator})
+			Text: text + ": " + strings.Join(details, "; ")}.WithFix(fix, askOperator))
 	}
 	return all
 }

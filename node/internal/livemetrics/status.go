@@ -147,7 +147,8 @@ func (c Columns) lines(model string, all bool) []string {
 	}
 	if len(skewed) > 0 {
 		verdict = "requests differ from the training rows in inputs that the model relies on"
-		lines = append(lines, "  "+strings.Join(skewed, "; "), "  "+livequality.SkewHint(""))
+		lines = append(lines, "  "+strings.Join(skewed, "; "),
+			"  "+livequality.SkewHint("").String())
 	}
 	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s up to %s: %s", model, format.Count(c.Rows, noun),
 		c.Day.Format(time.DateOnly), verdict))

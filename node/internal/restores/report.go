@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/alerts"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/overview"
@@ -47,36 +48,41 @@ type Report struct {
 }
 
 // Step is a problem that remains after a restore, and its fix.
-type Step struct{ Text, Fix string }
+type Step struct {
+	Text string
+	Fix  advice.Text
+}
 
 // Steps returns what remains to be done. It is empty once the restore is settled.
 func (r *Report) Steps() (all []Step) {
-	add := func(open bool, text, fix string) {
+	add := func(open bool, text string, fix ...any) {
 		if open {
-			all = append(all, Step{format.OneLine(text), fix})
+			all = append(all, Step{format.OneLine(text), advice.New(fix...)})
 		}
 	}
-	const confirm = ", then run choir node erasures --confirm-restore"
+	confirm := advice.New(", then run ", advice.Choir("node erasures --confirm-restore"))
 	if len(r.Orders) > 0 {
 		add(true, "the backup may lack erasure "+oversight.OrderNumbers(r.Orders),
 			oversight.AskToRepeat(r.Orders))
 	}
 	add(len(r.RepeatedAs) > 0, oversight.DescribeRepeats(r.RepeatedAs),
-		"keep the node running; it confirms five minutes after the delay that choir node erasures shows")
+		"keep the node running; it confirms five minutes after the delay that ",
+		advice.Choir("node erasures"), " shows")
 	add(r.OrdersCheck == ordersPending, "officers' erasure orders have not been checked yet",
 		"start the node, and let it reach a coordinator")
 	add(r.OrdersCheck == ordersHeld, "officers' erasure orders cannot be checked yet",
-		"have an operator revoke the old node, and take over its privacy ledger; see choir node "+
-			"succeed --help")
+		"have an operator revoke the old node, and take over its privacy ledger; see ",
+		advice.Choir("node succeed --help"))
 	add(r.OrdersCheck == ordersUnknown && r.Unconfirmed != nil,
 		"the coordinators cannot list the old node's erasure orders",
 		"ask an officer to issue its later orders for this node")
 	add(r.Unconfirmed != nil,
 		"this node cannot know which customers you erased "+strings.Join(r.Unconfirmed, ", or "),
-		"repeat those erasures with choir data erase --owner ID"+confirm)
+		"repeat those erasures with ", advice.Choir("data erase --owner ID"), confirm)
 	add(r.Lacks != nil, strings.Join(r.Lacks, "; "),
-		"if you need the replaced schema, set it with choir data schema FILE"+confirm)
-	add(r.JobsNeed != nil, strings.Join(r.JobsNeed, "; "), "run choir data schema --accept")
+		"if you need the replaced schema, set it with ", advice.Choir("data schema FILE"), confirm)
+	add(r.JobsNeed != nil, strings.Join(r.JobsNeed, "; "),
+		"run ", advice.Choir("data schema --accept"))
 	return all
 }
 
@@ -105,23 +111,27 @@ func (r *Report) Lines() []string {
 			"token need the new one")
 	}
 	if r.OtherNode {
-		lines = append(lines, "if this node replaces a lost one, the operator runs choir cluster revoke "+
-			"NAME, and an officer closes that node's open orders with choir privacy close",
-			"masked jobs then need choir job regroup --all, and peers need the new pin that choir node "+
-				"fingerprint prints")
+		lines = append(lines,
+			fmt.Sprintf("if this node replaces a lost one, the operator runs %s, and an officer closes "+
+				"that node's open orders with %s", advice.Choir("cluster revoke NAME"),
+				advice.Choir("privacy close NAME --reason TEXT")),
+			fmt.Sprintf("masked jobs then need %s, and peers need the new pin that %s prints",
+				advice.Choir("job regroup --all"), advice.Choir("node fingerprint")))
 	}
 	return lines
 }
 
 // alerts returns one alert for all steps, or none.
 func (r *Report) alerts() []alerts.Alert {
-	var texts, fixes []string
+	var texts []string
+	var fixes []advice.Text
 	for _, s := range r.Steps() {
 		texts, fixes = append(texts, s.Text), append(fixes, s.Fix)
 	}
 	if texts == nil {
 		return nil
 	}
-	return []alerts.Alert{{Code: overview.Restore, Fix: strings.Join(fixes, "; "),
-		Text: r.backup() + " was restored, but " + strings.Join(texts, "; ")}}
+	alert := alerts.Alert{Code: overview.Restore,
+		Text: r.backup() + " was restored, but " + strings.Join(texts, "; ")}
+	return []alerts.Alert{alert.WithFix(advice.Join(fixes, "; "))}
 }

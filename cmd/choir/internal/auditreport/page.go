@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/plot"
@@ -35,14 +36,15 @@ func (r *Report) render(d detailLevel) ([]byte, error) {
 
 		"names": d.names, "spending": d.spending, "jobs": d.jobs, "events": d.events, "acts": d.acts,
 		"nodes": d.nodes, "periods": d.periods, "orders": d.orders, "outstanding": d.outstanding,
-		"advice": advice, "spans": d.spans, "participants": d.participants, "earlier": d.earlier,
+		"spans": d.spans, "participants": d.participants, "earlier": d.earlier,
+		"advice": orderAdvice,
 	}).Parse(pageTemplate)
 	if err != nil {
 		return nil, err
 	}
 	var s pageWriter
 	err = t.Execute(&s, r)
-	return names.ShowHTML(s.b.Bytes()), err
+	return advice.Context{}.Fill(names.ShowHTML(s.b.Bytes())), err
 }
 
 func joinNames(all []string) string { return strings.Join(all, ", ") }

@@ -238,7 +238,7 @@ func (r *builder) spending() Finding {
 func (r *builder) erasures() Finding {
 	f := orderProgress("Erasures", r.Erasures)
 	for _, line := range oversight.Caveats(r.Moves, r.Erasures...) {
-		f.Text, f.Attention = f.Text+" "+line, true
+		f.Text, f.Attention = f.Text+" "+line.String(), true
 	}
 	return f
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 )
@@ -58,7 +59,7 @@ func (d detailLevel) outstanding(o oversight.Order) string {
 	return oversight.JoinFirst(o.Outstanding, 8*int(d))
 }
 
-func advice(orders []oversight.Order) []string { return oversight.Advice(orders...) }
+func orderAdvice(orders []oversight.Order) []advice.Text { return oversight.Advice(orders...) }
 
 // orders shortens a list of erasure or recall orders to fit the page. It omits fully confirmed
 // orders before those that still await confirmations.

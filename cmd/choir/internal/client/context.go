@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
@@ -62,6 +63,11 @@ func (c ContextFlag) Open(t *cli.Terminal) (*Federation, error) {
 	}
 	f.warnAboutExpiry(t, clock.Now())
 	return f, nil
+}
+
+// Reader returns the context of the commands that are printed as advice for f's user.
+func (c ContextFlag) Reader(f *Federation) advice.Context {
+	return advice.Context{Role: string(f.Role), Dir: c.Context}
 }
 
 // ContextFile holds the contents of context.yaml.

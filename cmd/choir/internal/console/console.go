@@ -14,6 +14,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/internal/usererr"
 )
@@ -41,6 +43,7 @@ type Proxy struct {
 	host       string // 127.0.0.1:port
 	secret     string
 	session    string
+	reader     advice.Context // completes the commands on the pages
 
 	mu sync.Mutex // guards the fields below
 	// addresses lists the coordinators' addresses. The coordinator that responded most recently
@@ -52,7 +55,13 @@ type Proxy struct {
 // New returns a proxy to the coordinators of a federation.
 func New(f *client.Federation) *Proxy {
 	config := f.TLS("http/1.1")
+	// The user may paste a command in any directory.
+	dir, err := filepath.Abs(f.Dir)
+	if err != nil {
+		dir = f.Dir
+	}
 	return &Proxy{
+		reader:     advice.Context{Role: string(f.Role), Dir: dir},
 		federation: f, secret: rand.Text(), session: rand.Text(), addresses: slices.Clone(f.Addresses),
 		transport: &http.Transport{
 			DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -218,7 +227,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Refresh", strconv.FormatUint(seconds, 10))
 	}
 	w.WriteHeader(reply.code)
-	_, _ = w.Write(reply.body) // fails only if the browser has disconnected
+	_, _ = w.Write(p.reader.Fill(reply.body)) // fails only if the browser has disconnected
 }
 
 // response is a coordinator's HTTP response, with its body fully read.

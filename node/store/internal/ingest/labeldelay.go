@@ -21,7 +21,7 @@ func (f *fileWriter) countWaiting(done *Imported) {
 	if w.Unreported > 0 {
 		done.Skipped.Warnings = append(done.Skipped.Warnings,
 			fmt.Sprintf("%s lacks %s whose label delay has ended; %s", f.src.Name,
-				format.Count(w.Unreported, "waiting row"), table.MaturityHint))
+				format.Count(w.Unreported, "waiting row"), table.MaturityHint()))
 	}
 }
 

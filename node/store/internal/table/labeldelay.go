@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/advice"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -142,5 +143,7 @@ func CountWaiting(
 }
 
 // MaturityHint tells the owner of a table how to make waiting rows mature.
-const MaturityHint = "import an export that has these rows together with recent ones, or, if no " +
-	"outcome is missing, run choir data complete --until DATE"
+func MaturityHint() advice.Text {
+	return advice.New("import an export that has these rows together with recent ones, or, if no ",
+		"outcome is missing, run ", advice.Choir("data complete --until DATE"))
+}

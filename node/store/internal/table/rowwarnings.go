@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/engine"
 )
@@ -24,7 +25,7 @@ func (t *Table) RowWarnings() (all []string) {
 		return nil
 	}
 	for _, w := range t.labelWarnings(sn, false) {
-		all = append(all, w.Text+"; "+w.Fix)
+		all = append(all, w.Text+"; "+w.Fix.String())
 	}
 	if schemas.HasTotals(schema) { // totals are split by their step, whatever their lines' splits
 		return all
@@ -39,7 +40,10 @@ func (t *Table) RowWarnings() (all []string) {
 }
 
 // LabelWarning describes rows that lack their final label.
-type LabelWarning struct{ Table, Text, Fix string }
+type LabelWarning struct {
+	Table, Text string
+	Fix         advice.Text
+}
 
 // StuckLabels returns the warnings about labels that newer rows should have brought, or that can
 // never mature. The last rows of an old export are not stuck: no export could have completed them.
@@ -54,15 +58,15 @@ func (t *Table) labelWarnings(sn *engine.Snapshot, onlyStuck bool) (all []LabelW
 	if schema == nil || schema.LabelDelay == "" {
 		return nil
 	}
-	warn := func(n int, stuck bool, text, fix string) {
+	warn := func(n int, stuck bool, text string, fix any) {
 		if n > 0 && (stuck || !onlyStuck) {
 			text = fmt.Sprintf("table %s has %s %s", schema.Name, format.Count(n, "row"), text)
-			all = append(all, LabelWarning{schema.Name, text, fix})
+			all = append(all, LabelWarning{schema.Name, text, advice.New(fix)})
 		}
 	}
 	w := t.countWaiting(sn, t.Now().Add(-min(exportInterval, schemas.LabelDelay(schema))))
 	warn(w.Unreported, w.firstUnreported <= w.newest,
-		"past the label delay whose final outcome was never reported", MaturityHint)
+		"past the label delay whose final outcome was never reported", MaturityHint())
 	// Some rows never get a label, such as the delivery time of a cancelled order.
 	rows, notDue := int(sn.State().Len()), w.Rows-w.Unreported-w.Unlabelled-w.Undated
 	many := 3*w.Unlabelled >= rows || notDue > 0 && 3*w.newlyUnlabelled >= notDue

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/node"
@@ -119,14 +120,9 @@ func hasSessions(o *store.Owned) bool {
 }
 
 // gapHint returns the suggested fix for a gap, which is a reason why some data could not be
-// searched. If the fix ends in a command, gapHint appends --node so that the command acts on the
-// given shop.
+// searched. Its commands act on the given shop.
 func gapHint(gap, shop string) string {
-	fix := oversight.GapOf(gap).Fix
-	if shop != "" && (gap == audit.GapColumn || gap == audit.GapRows || gap == audit.GapDamage) {
-		fix += " --node " + shop
-	}
-	return fix
+	return oversight.GapOf(gap).Fix.In(advice.Context{Node: shop})
 }
 
 // gapText explains to the node owner why some data could not be searched. It gives more detail than

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/eval/drift"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -25,7 +27,26 @@ func checkAlerts(all []node.Alert) error {
 	return nil
 }
 
-func printAlerts(out io.Writer, all []node.Alert) {
+// reader returns the context in which the commands of a node's alerts reach that node.
+func (c *statusCommand) reader(s *node.Status) advice.Context {
+	switch {
+	case c.Node != "":
+		return advice.Context{Dir: absolute(c.Context), Node: s.Name}
+	case c.Config != "":
+		return advice.Context{Config: absolute(c.Config)}
+	}
+	return advice.Context{Dir: absolute(c.Context)}
+}
+
+// absolute returns a path that works in any directory, or "" for "".
+func absolute(path string) string {
+	if full, err := filepath.Abs(path); err == nil && path != "" {
+		return full
+	}
+	return path
+}
+
+func printAlerts(out io.Writer, all []node.Alert, reader advice.Context) {
 	if len(all) == 0 {
 		return
 	}
@@ -33,7 +54,7 @@ func printAlerts(out io.Writer, all []node.Alert) {
 	for _, a := range all {
 		fmt.Fprintf(out, "%-11s %s\n", a.Code, a.Text)
 		if a.Fix != "" {
-			fmt.Fprintf(out, "%11s fix: %s\n", "", a.Fix)
+			fmt.Fprintf(out, "%11s fix: %s\n", "", a.Advice().In(reader))
 		}
 	}
 	fmt.Fprintln(out)

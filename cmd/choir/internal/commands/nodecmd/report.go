@@ -20,6 +20,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/plot"
@@ -36,20 +37,15 @@ var reportHTML string
 // such as Fit, SharedErrors, the tables' Doubts, and an erasure's Owner, Reason and Failure.
 type report struct {
 	*node.Status
-	Now      time.Time
-	Policy   string
-	Budget   string
-	TooOld   bool   // the running node computes no alerts
-	selector string // the flag with which a command reaches this node
+	Now    time.Time
+	Policy string
+	Budget string
+	TooOld bool           // the running node computes no alerts
+	reader advice.Context // how a command reaches this node
 }
 
 func (c *statusCommand) writeReport(t *cli.Terminal, file localnode.File, s *node.Status) error {
-	r := report{Status: s, Now: clock.Now(), TooOld: s.Alerts == nil}
-	if c.Node != "" {
-		r.selector = " --node " + s.Name
-	} else if c.Config != "" {
-		r.selector = ` --config "` + c.Config + `"`
-	}
+	r := report{Status: s, Now: clock.Now(), TooOld: s.Alerts == nil, reader: c.reader(s)}
 	if file.Policy != (node.Policy{}) {
 		r.Policy, _ = yamlfile.Inline(file.Policy) // cannot fail: it has only strings and numbers
 	}
@@ -100,19 +96,14 @@ func (r report) render() ([]byte, error) {
 	err := template.Must(theme.New("report").Funcs(template.FuncMap{
 		"when":  func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
 		"bytes": format.Bytes[int], "first": oversight.JoinFirst[string],
-		"number": thousands, "split": strings.Split, "commands": r.markCommands,
+		"number": thousands, "split": strings.Split,
 		"seconds":  func(n int64) time.Duration { return time.Duration(n) * time.Second },
 		"isBetter": func(v scorecard.Verdict) bool { return v == scorecard.Better },
 	}).Parse(reportHTML)).Execute(&page, r)
-	return format.ShowBidi(page.Bytes()), err
+	return format.ShowBidi(r.reader.Fill(page.Bytes())), err
 }
 
 func thousands(n int) string { return format.Thousands(fmt.Sprint(n), ",") }
-
-// markCommands escapes a text, and makes its commands ready to copy.
-func (r report) markCommands(text string) template.HTML {
-	return theme.MarkCommands(text, r.selector)
-}
 
 // Facts returns the tiles at the top of the page.
 func (r report) Facts() []theme.Fact {

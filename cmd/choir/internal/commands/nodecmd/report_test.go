@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/present/advice"
+	"choir.example/internal/present/schemafit"
 	"choir.example/node"
 )
 
@@ -19,29 +21,31 @@ func TestReportStaysShortAndQuotesNoRows(t *testing.T) {
 			now.AddDate(0, 0, day-90).Format(time.RFC3339), day*7%4))
 	}
 	err := json.Unmarshal([]byte(`{"name": "north", "tables": [{"doubts": ["SECRET"]}],
-		"alerts": [{"code": "drift", "text": "<script>",
-			"fix": "run choir data schema --table t -o json > FILE, and choir job regroup --all too"}],
+		"alerts": [{"code": "drift", "text": "<script>"}],
 		"terms": [{"job": "j", "purpose": "<script>"}], "worth": [{"model": "new"}],
 		"live": [{"model": "returns", "trend": [`+strings.Join(trend, ",")+`]}]}`), s)
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.Alerts[0] = s.Alerts[0].WithFix("run ", schemafit.ExportCommand("t"), "; then ",
+		advice.Choir("job regroup --all"))
 	s.Erasures = []node.Erasure{{Order: 6, Begun: true, Failure: "SECRET"},
 		{Order: 7, Owner: "SECRET", Reason: "SECRET", SecondsLeft: 3600}}
 	s.Sent = []node.Sent{{Kind: "query", Question: "SECRET"}}
 	for i := range 999 {
 		s.Sent = append(s.Sent, node.Sent{Job: fmt.Sprint("j", i/3), Kind: "train", Policy: "masked"})
 	}
-	b, err := report{Status: s, Now: now, selector: " --node north"}.render()
+	b, err := report{Status: s, Now: now, reader: advice.Context{Node: "north"}}.render()
 	page := string(b)
 	if err != nil || len(page) > 30_000 || strings.Count(page, "<tr>") != 12 {
 		t.Fatalf("%d bytes, %d rows: %v", len(page), strings.Count(page, "<tr>"), err)
 	}
 	for text, want := range map[string]bool{"SECRET": false, "<script": false, ">981<": true,
 		"after 1h0m0s": true, ">choir node erasures --cancel 7 --node north<": true,
-		">choir data schema --table t -o json &gt; FILE --node north<": true,
-		">choir job regroup --all<":                                    true,
-		">baseline<":                                                   true, "No history yet": true} {
+		">choir data schema --table t -o json --node north &gt; <var>FILE<": true,
+		">choir job regroup --all<":                                         true,
+		">baseline<":                                                        true,
+		"No history yet":                                                    true} {
 		if strings.Contains(page, text) != want {
 			t.Errorf("the page contains %q: %v", text, !want)
 		}

@@ -97,7 +97,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintf(t.Out, "%s of federation %s %s; certificate expires %s\n", s.Name, s.Federation, state,
 		s.CertificateExpires.UTC().Format(time.RFC3339))
-	printAlerts(t.Out, s.Alerts)
+	printAlerts(t.Out, s.Alerts, c.reader(s))
 	fmt.Fprintf(t.Out, "holds %s for training, %d for validation, %d held out",
 		format.Count(s.Rows[node.Train], "row"), s.Rows[node.Validation], s.Rows[node.Held])
 	if s.Schema != "" && len(s.Tables) < 2 {

@@ -104,7 +104,7 @@ func (c *Command) fileScorer() (*scorer, error) {
 // model scores the whole file.
 func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
 	s := &scorer{unknownOwnerNote: "the node stores no usable rows for these customers",
-		removeInputHint: livequality.RemoveInputHint("")}
+		removeInputHint: livequality.RemoveInputHint("").String()}
 	var path string
 	err := c.withRetry(ctx, t, func(node *predictionClient) error {
 		path = c.modelPath(ctx, node)

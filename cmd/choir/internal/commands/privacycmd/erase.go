@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol"
@@ -124,11 +125,13 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Wait > 0 {
 		return c.awaitConfirmations(ctx, t, o.Federation, order)
 	}
+	fmt.Fprintln(t.Err, oversight.DelayNote)
 	return c.PrintResult(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
 		"order %d instructs %s to erase this customer: %s\nnote the order number, because the audit "+
-			"log does not contain the id; run choir privacy erasures to see which nodes have not confirmed",
-		order.Number,
-		format.Count(len(order.Nodes), "node"), oversight.JoinFirst(order.Nodes, view.MaxNamedNodes))
+			"log does not contain the id; run %s to see which nodes have not confirmed",
+		order.Number, format.Count(len(order.Nodes), "node"),
+		oversight.JoinFirst(order.Nodes, view.MaxNamedNodes),
+		advice.Choir("privacy erasures").In(c.Reader(o.Federation)))
 }
 
 // warnAboutExactWeights warns that an erasure can reveal information about the erased rows. For

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/usererr"
@@ -42,7 +43,7 @@ func (c *eraseCommand) awaitConfirmations(
 				o.Number, err),
 				"run choir privacy erasures to list the confirmations")
 		}
-		return c.checkConfirmations(t, answers)
+		return c.checkConfirmations(t, c.Reader(f), answers)
 	}
 }
 
@@ -66,7 +67,9 @@ func fetchConfirmations(
 // checkConfirmations prints the nodes' responses to an erasure order, and returns an error if any
 // response is not "done". A missing response is not an error, because a node waits for a while
 // before it erases, to let its owner cancel the order.
-func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) error {
+func (c *eraseCommand) checkConfirmations(
+	t *cli.Terminal, reader advice.Context, o oversight.Order,
+) error {
 	done := slices.DeleteFunc(slices.Clone(o.Nodes),
 		func(name string) bool { return slices.Contains(o.Unverified, name) })
 	failed := len(o.Unverified)
@@ -97,8 +100,8 @@ func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) er
 		o.Number, len(done), format.Count(len(o.Nodes), "node"),
 		cmp.Or(oversight.JoinFirst(done, view.MaxNamedNodes), "none"),
 		cmp.Or(oversight.JoinFirst(o.Outstanding, view.MaxNamedNodes), "none"), older)
-	printAdvice(t, o)
-	printCaveats(t, nil, o)
+	printAdvice(t, reader, o)
+	printCaveats(t, reader, nil, o)
 	if err != nil || failed == 0 {
 		return err
 	}

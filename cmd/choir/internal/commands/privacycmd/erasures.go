@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -25,7 +25,8 @@ type erasuresCommand struct {
 func (erasuresCommand) Help() string {
 	return `Lists the erasures that officers have ordered, with the nodes that have not signed "done"
 and the reasons. A node confirms only after its owner's cancellation delay. -o json lists all
-outstanding nodes. To repeat an order for those nodes, run choir privacy erase --again ORDER.
+outstanding nodes. To repeat an order for those nodes, run choir privacy erase --again ORDER
+--owner-file FILE.
 The command also names unfinished moves, and nodes that were closed as unverified.
 
 Example: choir privacy erasures`
@@ -90,15 +91,12 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, all)
 	}
 	err = tab.Print(t.Out, "no open erasure orders")
-	if slices.ContainsFunc(listed, awaitsResponse) {
-		fmt.Fprintln(t.Err, "A node confirms an erasure only after the waiting period in which its "+
-			"owner can cancel it.")
-	}
-	printAdvice(t, listed...)
+	reader := c.Reader(f)
+	printAdvice(t, reader, listed...)
 	if older > 0 {
-		fmt.Fprintln(t.Err, oversight.DescribeLegacyErasures(older))
+		fmt.Fprintln(t.Err, oversight.DescribeLegacyErasures(older).In(reader))
 	}
-	printCaveats(t, reply.Moves, every...)
+	printCaveats(t, reader, reply.Moves, every...)
 	if len(every) > 0 {
 		fmt.Fprintln(t.Err, oversight.LimitsNote)
 	}
@@ -117,20 +115,16 @@ func describeCoverage(c oversight.Coverage) (text string) {
 	return text
 }
 
-func printCaveats(t *cli.Terminal, moved []*choirv1.MovedNode, orders ...oversight.Order) {
+func printCaveats(
+	t *cli.Terminal, reader advice.Context, moved []*choirv1.MovedNode, orders ...oversight.Order,
+) {
 	var moves audit.Moves
 	for _, m := range moved {
 		moves = append(moves, audit.Move{Node: m.Name, Successor: m.Successor, Outcome: m.Outcome})
 	}
 	for _, line := range oversight.Caveats(moves, orders...) {
-		fmt.Fprintln(t.Err, line)
+		fmt.Fprintln(t.Err, line.In(reader))
 	}
-}
-
-// awaitsResponse reports whether any current member has not yet responded to the order.
-func awaitsResponse(o oversight.Order) bool {
-	return slices.ContainsFunc(o.Outstanding,
-		func(n oversight.Outstanding) bool { return n.Outcome == "" && !n.Revoked })
 }
 
 // orderProgress combines an order's number and nodes with the confirmations that a coordinator
@@ -148,13 +142,13 @@ func orderProgress(o *audit.Order, status *choirv1.OrderStatus) oversight.Order 
 		Unchecked: oversight.Unchecked(o.Nodes, status.Checked, open)}.WithCoverage(o)
 }
 
-func printAdvice(t *cli.Terminal, orders ...oversight.Order) {
+func printAdvice(t *cli.Terminal, reader advice.Context, orders ...oversight.Order) {
 	for _, o := range orders {
 		if text := o.DescribeSkipped(); text != "" {
 			fmt.Fprintln(t.Err, text)
 		}
 	}
 	for _, line := range oversight.Advice(orders...) {
-		fmt.Fprintln(t.Err, line)
+		fmt.Fprintln(t.Err, line.In(reader))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
@@ -90,12 +91,12 @@ func fetchOverview(
 
 func overviewWithoutLeader(s *choirv1.StatusReply) *choirv1.Overview {
 	now := clock.Now()
-	others := overview.CoordinatorAlerts(s.Replicas, now)
+	others := overview.Messages(overview.CoordinatorAlerts(s.Replicas, now))
 	slices.SortStableFunc(others, overview.Compare)
 	leader := &choirv1.Concern{Kind: overview.Coordinator, Critical: true,
 		Text: "no leader is available, so training has stopped; nodes continue to serve predictions",
 		Cure: "make sure that a majority of the coordinators are running and can reach each other; if " +
-			"the majority is permanently lost, see choir cluster restore --help"}
+			"the majority is permanently lost, see " + advice.Choir("cluster restore --help").String()}
 	return &choirv1.Overview{Cluster: s.Cluster, TimeMs: now.UnixMilli(),
 		Concerns:   append([]*choirv1.Concern{leader}, others...),
 		BlindSpots: []string{"models, jobs and nodes, until a leader is available"}}

@@ -1,0 +1,234 @@
+package main
+
+import (
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"html"
+	"html/template"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/cookiejar"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"choir.example/internal/present/advice"
+	"choir.example/internal/present/oversight"
+	"choir.example/internal/testutil/tier"
+	"choir.example/privacy/seal"
+)
+
+var (
+	commandInPage     = regexp.MustCompile(`<code class="command">choir (.*?)</code>`)
+	placeholderInPage = regexp.MustCompile(`<var>.*?</var>`)
+	slotInPage        = regexp.MustCompile(`<span data-runner.*?</span>`)
+	shellWord         = regexp.MustCompile(`"[^"]*"|\S+`)
+	patternInTemplate = regexp.MustCompile(`[{(]choir "([^"]*)"`)
+	commandInProse    = regexp.MustCompile(
+		`\bchoir ($|(audit|cluster|credential|data|job|join|model|node|privacy|token)\b)`)
+)
+
+// adviceSources matches the files that word alerts and pages. Their prose must name no command.
+var adviceSources = regexp.MustCompile(`/(monitor|alerts|overview|oversight|restores)/[^/]*\.go$|` +
+	`/web/files/|/nodecmd/report\.html$|/livemetrics/alerts\.go$|/rounds/membership\.go$`)
+
+// Every command that an alert, a page or a report can offer has a constant pattern. Each one is
+// rendered for every kind of reader, and parsed as if it had been copied from the page.
+func TestAdviceParses(t *testing.T) {
+	patterns := advicePatterns(t)
+	for _, known := range []string{"job approve JOB", "data show --owner ID", "audit report"} {
+		if patterns[known] == "" {
+			t.Errorf("the search did not find %q", known)
+		}
+	}
+	render := advice.Funcs()["choir"].(func(string, ...any) template.HTML)
+	for pattern, file := range patterns {
+		for _, reader := range []advice.Context{{}, {Role: "operator", Dir: "my context"},
+			{Role: "officer", Dir: "olga"}, {Dir: "up", Node: "north"}, {Config: "n1.yaml"}} {
+			args := copyCommands(reader.Fill([]byte(render(pattern))))[0]
+			if err := parseOnly(args); err != nil {
+				t.Errorf("%s: choir %q: %v", file, args, err)
+			}
+		}
+	}
+	for _, incomplete := range []string{"data show", "data import", "privacy erase --again ORDER",
+		"privacy close NODE", "node move --finish", "job approve JOB --bogus"} {
+		if parseOnly(copyCommands([]byte(render(incomplete)))[0]) == nil {
+			t.Errorf("choir %s was accepted", incomplete)
+		}
+	}
+}
+
+// The commands on a real console's pages parse, and the officer's work as they are shown.
+func TestConsoleCommandsWorkWhenCopied(t *testing.T) {
+	tier.Long.Require(t)
+	s := startSite(t)
+	olga := s.contextOf(t, seal.RoleOfficer, "olga")
+	mustRun := func(args ...string) string {
+		t.Helper()
+		_, errs, code := choir(t, args...)
+		if code != exitOK {
+			t.Fatalf("choir %q: %s", args, errs)
+		}
+		return errs
+	}
+	mustRun("cluster", "policy", "--officer", "required", "--context", olga)
+	said := mustRun("privacy", "erase", "--owner", "u247", "--nodes", "stranger", "--context", olga)
+	s.submitUnapproved(t)
+
+	jar, _ := cookiejar.New(nil) // cannot fail without options
+	browser := &http.Client{Jar: jar}
+	defer browser.CloseIdleConnections()
+	fetch := func(url string) []byte {
+		t.Helper()
+		reply, err := browser.Get(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reply.Body.Close()
+		page, err := io.ReadAll(reply.Body)
+		if err != nil || reply.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %s, %v", url, reply.Status, err)
+		}
+		return page
+	}
+	url := openConsole(t, olga)
+	fetch(url)
+	for _, text := range []string{said, string(fetch(host(url) + "/officer"))} {
+		if !strings.Contains(text, oversight.DelayNote) {
+			t.Errorf("a new erasure does not mention its delay: %s", text)
+		}
+	}
+	approve := []string{"job", "approve", "second", "--context", olga}
+	for path, want := range map[string][]string{
+		"/":                    approve,
+		"/officer":             approve,
+		"/jobs/second":         {"job", "pause", "second", "--context", "1"}, // not an officer's command
+		"/releases/purchase/1": {"model", "pull", "purchase", "--version", "1", "--context", "1"},
+	} {
+		all := copyCommands(fetch(host(url) + path))
+		if !slices.ContainsFunc(all, func(args []string) bool { return slices.Equal(args, want) }) {
+			t.Errorf("%s offers %q, but not %q", path, all, want)
+		}
+		for _, args := range all {
+			if err := parseOnly(args); err != nil {
+				t.Errorf("%s: choir %q: %v", path, args, err)
+			}
+		}
+	}
+	mustRun(append(approve, "--yes")...)
+}
+
+// copyCommands returns the arguments of each command on a page, with its placeholders filled in.
+func copyCommands(page []byte) (all [][]string) {
+	for _, match := range commandInPage.FindAllStringSubmatch(string(page), -1) {
+		line := slotInPage.ReplaceAllString(match[1], "")
+		line = strings.ReplaceAll(line, "<var>ROLE</var>", "officer")
+		line = placeholderInPage.ReplaceAllString(line, "1")
+		line, _, _ = strings.Cut(html.UnescapeString(line), " > ")
+		var args []string
+		for _, word := range shellWord.FindAllString(line, -1) {
+			args = append(args, strings.Trim(word, `"`))
+		}
+		all = append(all, args)
+	}
+	return all
+}
+
+// parseOnly parses a command line as run does, but does not run the command.
+func parseOnly(args []string) error {
+	args = expandAliases(args)
+	helped := false
+	cli, err := kong.New(parserCommands(args), durationMapper(),
+		kong.Writers(io.Discard, io.Discard), kong.Exit(func(int) { helped = true }))
+	if err != nil {
+		return err
+	}
+	if _, err := parse(cli, args); !helped {
+		return err
+	}
+	return nil
+}
+
+// advicePatterns maps every pattern in the repository to a file that has it. It also reports the
+// commands that adviceSources write as prose.
+func advicePatterns(t *testing.T) map[string]string {
+	patterns := map[string]string{}
+	visit := func(path string, _ fs.DirEntry, err error) error {
+		isGo := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
+		if err != nil || !isGo && !strings.HasSuffix(path, ".html") {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		var found, prose []string
+		if isGo {
+			found, prose = goPatterns(t, path, source)
+		} else {
+			for _, match := range patternInTemplate.FindAllSubmatch(source, -1) {
+				found = append(found, string(match[1]))
+			}
+			prose = []string{strings.Replace(string(source), `content="choir node status"`, "", 1)}
+		}
+		for _, pattern := range found {
+			patterns[pattern] = path
+		}
+		for _, text := range prose {
+			if adviceSources.MatchString(filepath.ToSlash(path)) && commandInProse.MatchString(text) {
+				t.Errorf("%s: write %q with advice.Choir", path, commandInProse.FindString(text))
+			}
+		}
+		return nil
+	}
+	var err error
+	for _, dir := range []string{"cmd", "coordinator", "internal", "node", "simulate"} {
+		err = errors.Join(err, filepath.WalkDir(filepath.Join("..", "..", dir), visit))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return patterns
+}
+
+// goPatterns returns the patterns that a file passes to advice.Choir, and all its string literals.
+func goPatterns(t *testing.T, path string, source []byte) (patterns, literals []string) {
+	file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	textOf := func(n ast.Node) (text string) {
+		if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+			text, _ = strconv.Unquote(literal.Value) // the parser has checked the quotes
+		}
+		return text
+	}
+	for n := range ast.Preorder(file) {
+		if text := textOf(n); text != "" {
+			literals = append(literals, text)
+		}
+		call, ok := n.(*ast.CallExpr)
+		if !ok {
+			continue
+		}
+		if callee, ok := call.Fun.(*ast.SelectorExpr); !ok || callee.Sel.Name != "Choir" {
+			continue
+		}
+		if pattern := textOf(call.Args[0]); pattern != "" {
+			patterns = append(patterns, pattern)
+		} else {
+			t.Errorf("%s: the pattern of advice.Choir must be one string literal", path)
+		}
+	}
+	return patterns, literals
+}
