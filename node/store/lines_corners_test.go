@@ -222,3 +222,14 @@ func TestARepairedKeyIndexKnowsTheSources(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangedUnitIsNamedInsteadOfTheRowsThatItChanges(t *testing.T) {
+	l := newLineTable(t, noGroup...)
+	var euros, cents []string
+	for n := range 300 {
+		euros = append(euros, fmt.Sprintf("a%d:%d=0", n/30, 20+n%50))
+		cents = append(cents, fmt.Sprintf("a%d:%d=0", n/30, 100*(20+n%50)))
+	}
+	l.export(10, strings.Join(euros, " "))
+	l.refused(strings.Join(cents, " "), ErrNotImported, "different unit")
+}

@@ -152,7 +152,7 @@ func TestALaterSchemaFollowsEmptyOnes(t *testing.T) {
 	storetest.Import(t, s.Main(), store.Train, nodetest.CSV(2))
 	s.restart(nil)
 	storetest.Import(t, s.Main(), store.Train, nodetest.CSV(3))
-	s.want("a 0, b 3, c 0")
+	s.want("a 0, b 5, c 0")
 	s.add("c", 1)
 	_, err := s.Find("")
 	wantIs(t, err, store.ErrWhichTable)

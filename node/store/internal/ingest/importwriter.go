@@ -193,7 +193,7 @@ func (f *fileWriter) merge(
 	}
 	blocked := f.gate.Blocked
 	if err := p.run(ctx); err != nil {
-		return nil, err
+		return nil, f.causeOf(err)
 	}
 	done.Added = p.fresh
 	done.Replaced = p.replacements

@@ -1,6 +1,8 @@
 package ingest
 
 import (
+	"cmp"
+	"errors"
 	"sync"
 
 	"choir.example/internal/data/validate"
@@ -45,6 +47,18 @@ func (f *fileWriter) validateMerged(p *planner, done *Imported) error {
 	review.Warned = append(review.Warned, own.Warned...)
 	done.Skipped.Warnings = append(done.Skipped.Warnings, warnings...)
 	return err
+}
+
+// causeOf explains a refusal by a changed unit, if the file has one. Its rows then differ from the
+// stored ones, although they are the same sales.
+func (f *fileWriter) causeOf(refusal error) error {
+	review := f.src.CSV.Review
+	if review == nil || !errors.Is(refusal, ErrUndeclared) && !errors.Is(refusal, ErrOtherSource) {
+		return refusal
+	}
+	own := validate.Review{Strict: review.Strict}
+	_, err := own.Decide(f.src.Name, review.Held, f.src.CSV.AsIs)
+	return cmp.Or(err, refusal)
 }
 
 // batchHistory caches statistics of a table's stored rows. Validation compares each new batch with
