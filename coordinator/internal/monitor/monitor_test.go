@@ -664,7 +664,7 @@ func TestAlertsAreBoundedAndSorted(t *testing.T) {
 		t.Errorf("%q", lines(all))
 	}
 	if _, own := report.Node("n499"); len(own) != 3 {
-		t.Errorf("n499 has %q", lines(own))
+		t.Errorf("n499 has %q", lines(overview.Messages(own)))
 	}
 }
 
