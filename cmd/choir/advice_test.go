@@ -153,10 +153,11 @@ func parseOnly(args []string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := parse(cli, args); !helped {
-		return err
+	_, err = parse(cli, args)
+	if helped {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // advicePatterns maps every pattern in the repository to a file that has it. It also reports the
