@@ -92,33 +92,28 @@ func (o Order) source() store.Source {
 		System: o.System, Exports: o.Exports, Replace: o.Replace}
 }
 
-// serve adds the handlers for data commands under two paths, /v1/data/ and /v1/table/. Requests
-// that name a table use /v1/table/, so that nodes with an older version of choir reject them. Under
-// /v1/data/, those nodes would silently ignore the table name.
+// serve adds the handlers for data commands.
 func (d *dataRoutes) serve(mux *http.ServeMux) {
-	for _, at := range []string{" /v1/data/", " /v1/table/"} {
-		mux.HandleFunc("GET"+at+"schema", jsonHandler(d.handleGetSchema))
-		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(d.handleGetSchemaToShare))
-		mux.HandleFunc("GET"+at+"declared-schema", jsonHandler(d.handleGetDeclaredSchema))
-		mux.HandleFunc("POST"+at+"schema", jsonHandler(d.handleSetSchema))
-		mux.HandleFunc("POST"+at+"dialect", jsonHandler(d.handleSetDialect))
-		mux.HandleFunc("GET"+at+"list", jsonHandler(d.handleListImports))
-		mux.HandleFunc("POST"+at+"delete", jsonHandler(d.handleDeleteImport))
-		mux.HandleFunc("POST"+at+"import", jsonHandler(d.handleImport))
-		mux.HandleFunc("POST"+at+"refusal", jsonHandler(d.handleRefusal))
-		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(d.handleDryRun))
-		mux.HandleFunc("POST"+at+"import-filtered", jsonHandler(d.handleImport))
-		mux.HandleFunc("POST"+at+"dry-run-filtered", jsonHandler(d.handleDryRun))
-		mux.HandleFunc("POST"+at+"import-declared", jsonHandler(d.handleImport))
-		mux.HandleFunc("POST"+at+"dry-run-declared", jsonHandler(d.handleDryRun))
-		mux.HandleFunc("POST"+at+"backup", d.handleBackup)
-		mux.HandleFunc("POST"+at+"backup-sound", d.handleBackup)
-		mux.HandleFunc("POST"+at+"repair", jsonHandler(d.handleRepair))
-		mux.HandleFunc("POST"+at+"restore", jsonHandler(d.handleRestore))
-		mux.HandleFunc("POST"+at+"complete", jsonHandler(d.handleComplete))
-		mux.HandleFunc("POST"+at+"unavailable", jsonHandler(d.handleUnavailable))
-		mux.HandleFunc("POST"+at+"drop", jsonHandler(d.handleDropTable))
-	}
+	mux.HandleFunc("GET /v1/data/schema", jsonHandler(d.handleGetSchema))
+	mux.HandleFunc("GET /v1/data/schema-to-share", jsonHandler(d.handleGetSchemaToShare))
+	mux.HandleFunc("GET /v1/data/declared-schema", jsonHandler(d.handleGetDeclaredSchema))
+	mux.HandleFunc("POST /v1/data/schema", jsonHandler(d.handleSetSchema))
+	mux.HandleFunc("POST /v1/data/schema-with-log", jsonHandler(d.handleSetSchema))
+	mux.HandleFunc("POST /v1/data/dialect", jsonHandler(d.handleSetDialect))
+	mux.HandleFunc("GET /v1/data/list", jsonHandler(d.handleListImports))
+	mux.HandleFunc("POST /v1/data/delete", jsonHandler(d.handleDeleteImport))
+	mux.HandleFunc("POST /v1/data/import", jsonHandler(d.handleImport))
+	mux.HandleFunc("POST /v1/data/refusal", jsonHandler(d.handleRefusal))
+	mux.HandleFunc("POST /v1/data/dry-run", jsonHandler(d.handleDryRun))
+	mux.HandleFunc("POST /v1/data/import-declared", jsonHandler(d.handleImport))
+	mux.HandleFunc("POST /v1/data/dry-run-declared", jsonHandler(d.handleDryRun))
+	mux.HandleFunc("POST /v1/data/backup", d.handleBackup)
+	mux.HandleFunc("POST /v1/data/backup-sound", d.handleBackup)
+	mux.HandleFunc("POST /v1/data/repair", jsonHandler(d.handleRepair))
+	mux.HandleFunc("POST /v1/data/restore", jsonHandler(d.handleRestore))
+	mux.HandleFunc("POST /v1/data/complete", jsonHandler(d.handleComplete))
+	mux.HandleFunc("POST /v1/data/unavailable", jsonHandler(d.handleUnavailable))
+	mux.HandleFunc("POST /v1/data/drop", jsonHandler(d.handleDropTable))
 	mux.HandleFunc("GET /v1/data/tables",
 		jsonHandler(func(*http.Request) (any, error) { return d.tables.List(), nil }))
 	d.serveBudget(mux)

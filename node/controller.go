@@ -209,23 +209,13 @@ func (c *Controller) Schema(ctx context.Context) (*schemas.Schema, error) {
 // can gain values, such as categories, from imported rows. This version omits those that are rare
 // or personal.
 func (c *Controller) SchemaToShare(ctx context.Context) (*schemas.Schema, error) {
-	return c.grownSchemaAt(ctx, "schema-to-share")
+	return c.schemaAt(ctx, "schema-to-share")
 }
 
 // DeclaredSchema returns the table's schema as it was declared, without any values, such as
 // categories, that imported rows have added to it.
 func (c *Controller) DeclaredSchema(ctx context.Context) (*schemas.Schema, error) {
-	return c.grownSchemaAt(ctx, "declared-schema")
-}
-
-func (c *Controller) grownSchemaAt(ctx context.Context, command string) (*schemas.Schema, error) {
-	s, err := c.schemaAt(ctx, command)
-	// A node that runs an older version lacks this command. Such a node never adds values from
-	// imported rows to a schema, so its ordinary schema is the correct result.
-	if errors.Is(err, errOlderNode) {
-		return c.Schema(ctx)
-	}
-	return s, err
+	return c.schemaAt(ctx, "declared-schema")
 }
 
 func (c *Controller) schemaAt(ctx context.Context, command string) (*schemas.Schema, error) {

@@ -40,23 +40,13 @@ func (c *Controller) Table(name string) *Controller {
 
 // path returns the URL path and query for a data command.
 func (c *Controller) path(command string) string {
-	if c.table == "" {
-		return "/v1/data/" + command + "?"
-	}
-	return "/v1/table/" + command + "?table=" + url.QueryEscape(c.table)
+	return "/v1/data/" + command + "?table=" + url.QueryEscape(c.table)
 }
 
 // Tables describes the node's tables. See Tables.List.
 func (c *Controller) Tables(ctx context.Context) (all []store.Table, err error) {
 	err = c.call(ctx, http.MethodGet, "/v1/data/tables", nil, &all)
-	if !errors.Is(err, errOlderNode) {
-		return all, err
-	}
-	s, err := c.Status(ctx)
-	if err != nil || s.Schema == "" {
-		return []store.Table{}, err
-	}
-	return []store.Table{{Name: s.Schema, Rows: s.Rows, Damaged: s.Damaged}}, nil
+	return all, err
 }
 
 // Drop destroys the table. See Tables.Drop.
@@ -73,14 +63,14 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 
 // SetSchema sets the schema of a table. See Tables.SetSchema.
 func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) error {
-	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
-		&struct{}{})
-	// If the running node reports an unknown schema field, such as "key", it must be running an
-	// older version of choir.
-	if errors.Is(err, schemas.ErrUnknownField) {
-		return fmt.Errorf("the node in %s responded with %w: %w", c.dir, err, errOlderNode)
+	command := "schema"
+	// A running node of version 6 rejects such a schema without naming the upgrade. It lacks this
+	// route, so the caller gets errOlderNode instead.
+	if schemas.LogsWithoutKey(schema) {
+		command = "schema-with-log"
 	}
-	return err
+	return c.call(ctx, http.MethodPost, c.path(command), bytes.NewReader(schema.Encode()),
+		&struct{}{})
 }
 
 // SetDialect stores the format options of the table's files. See Store.SetDialect.
@@ -182,13 +172,10 @@ func orderOf(src store.Source) Order {
 func (c *Controller) transfer(
 	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
-	// A node that runs an older version would silently ignore these options. They therefore have
-	// their own URLs, which such a node rejects.
-	switch {
-	case o.System != "" || o.Exports != "" || o.Replace:
+	// A running node of version 6 would silently ignore these options. They therefore have their
+	// own URLs, which such a node rejects.
+	if o.System != "" || o.Exports != "" || o.Replace {
 		command += "-declared"
-	case o.CSV.Filter != nil:
-		command += "-filtered"
 	}
 	body, err := encodeOrder(o, file)
 	if err != nil {

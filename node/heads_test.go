@@ -6,14 +6,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/protocol"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc"
 )
 
 // forker is a malicious coordinator that signs and proves whichever log it currently has.
@@ -39,16 +36,7 @@ func (f *forker) proof() []byte {
 func (f *forker) Prove(
 	_ context.Context, req *choirv1.ProveHeadRequest,
 ) (*choirv1.ProveHeadReply, error) {
-	reply := &choirv1.ProveHeadReply{Head: f.head().Encode(), Protocol: protocol.V3}
-	for _, size := range req.Sizes {
-		p, _ := f.log.ProvePrefix(size, f.head())
-		prefix := &choirv1.LogPrefix{Size: size, Root: p.Root[:]}
-		for _, hash := range p.Path {
-			prefix.Path = append(prefix.Path, hash[:])
-		}
-		reply.Prefixes = append(reply.Prefixes, prefix)
-	}
-	return reply, nil
+	return fedtest.ProveHead(f.log, f.head(), req), nil
 }
 
 func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
@@ -56,7 +44,7 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, f := newTestFederation(t, "test"), &forker{Publisher: fedtest.NewPublisher()}
 		s := f.Service()
-		s.Register = func(server *grpc.Server) { choirv1.RegisterHeadsServer(server, f) }
+		s.Heads = f
 		s.OnRelease = func(*choirv1.ReleaseRequest) (*choirv1.Release, error) {
 			return &choirv1.Release{Proof: f.proof()}, nil
 		}

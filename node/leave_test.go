@@ -39,7 +39,8 @@ func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 		p, s, liar, dir := newTestFederation(t, "test"), fedtest.NewPublisher(), &withdrawals{},
 			t.TempDir()
 		s.Coordinators["c1"] = p.Coordinator("c1",
-			&fedtest.Service{Register: func(r *grpc.Server) { choirv1.RegisterWithdrawalsServer(r, liar) }})
+			&fedtest.Service{Heads: s.Heads(),
+				Register: func(r *grpc.Server) { choirv1.RegisterWithdrawalsServer(r, liar) }})
 		s.Open(p.Federation, "c2", "c3")
 		n := p.node(dir, nil, "c1", "c2")
 		n.member.UpdateRoster(t.Context(),

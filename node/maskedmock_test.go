@@ -267,7 +267,7 @@ func (c *puppet) task(round uint64, attempt uint32, seed uint64) *choirv1.Task {
 	c.change(func() { c.models[string(id[:])] = body })
 	t.Key.Round, t.Key.Attempt = round, attempt
 	t.Kind, t.Model = choirv1.RoundKind_ROUND_KIND_TRAIN, id[:]
-	t.Job.MinimumCohort, t.Protocol = 3, 3
+	t.Job.MinimumCohort = 3
 	fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(t)
 	return t
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 	"choir.example/node/internal/fedtest"
@@ -128,7 +129,7 @@ func mockNode(t *testing.T, h http.Handler) *Controller {
 func TestANodeOfVersion6RefusesDeclarations(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
-	for _, route := range []string{"import", "dry-run", "import-filtered", "dry-run-filtered"} {
+	for _, route := range []string{"import", "dry-run", "schema"} {
 		mux.HandleFunc("POST /v1/data/"+route, func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "{}")
 		})
@@ -141,6 +142,12 @@ func TestANodeOfVersion6RefusesDeclarations(t *testing.T) {
 		_, err = c.DryRun(t.Context(), nil, endlessRows(func() {}), nil, src)
 		nodetest.WantError(t, err, "older version of choir; restart it")
 	}
+	keyless := &schemas.Schema{Label: "y", Columns: []schemas.Column{{Name: "y"}}}
+	if err := c.SetSchema(t.Context(), keyless); err != nil {
+		t.Fatal(err)
+	}
+	keyless.LogPredictions = true
+	nodetest.WantError(t, c.SetSchema(t.Context(), keyless), "older version of choir; restart it")
 }
 
 func TestAnImportWhoseNodeDiesSaysWhatToDo(t *testing.T) {

@@ -9,8 +9,6 @@ import (
 	"choir.example/node/internal/transport"
 	"choir.example/node/internal/worker"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -119,30 +117,12 @@ func (l *taskPoller) reportProgress(ctx, progressCtx context.Context) (over bool
 		if p == nil {
 			continue
 		}
-		if l.isOver(p.reply) {
+		if p.reply.Over {
 			return true
 		}
-		wait = l.pollDelay(p.reply)
+		wait = idleDelay(p.reply)
 	}
 	return false
-}
-
-// isOver reports whether a poll reply shows that the running task's attempt has ended. Current
-// coordinators signal this with the field reply.Over. Older coordinators signal it by sending a
-// different task of the same job.
-func (l *taskPoller) isOver(reply *choirv1.PollReply) bool {
-	next := reply.Task.GetKey()
-	return reply.Over || next != nil && next.Job == l.key.GetJob() && !proto.Equal(next, l.key)
-}
-
-// pollDelay returns the delay before the next poll. If the reply contains a task, the delay is a
-// full poll interval. Without this delay, an older coordinator would immediately send the same task
-// again.
-func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
-	if reply.Task != nil {
-		return l.node.cfg.Poll
-	}
-	return idleDelay(reply)
 }
 
 // pollForNextTask polls for the next task while the current task's update is being uploaded.
@@ -166,13 +146,13 @@ func (l *taskPoller) pollForNextTask(
 		// task's update.
 		case p.reply.TakesOnward:
 			return p, true
-		case l.isOver(p.reply):
+		case p.reply.Over:
 			return nil, true
 		case working.Err() != nil:
 			return p, true
 		default:
 			// The error is ignored, because the loop ends if the context is cancelled.
-			_ = pause.For(working, l.pollDelay(p.reply))
+			_ = pause.For(working, idleDelay(p.reply))
 		}
 	}
 	return nil, false

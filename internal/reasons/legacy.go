@@ -144,30 +144,6 @@ func legacyMatches(sentence string, code Code) bool {
 		phrases[code] != "" && strings.Contains(sentence, phrases[code])
 }
 
-// withLegacyPhrase makes sure that older versions of choir can recognise a reason. Those versions
-// search the reason's sentence for a fixed phrase, which a reworded error message may no longer
-// contain. If the phrase is missing, withLegacyPhrase appends it in parentheses.
-func withLegacyPhrase(sentence string, code Code) string {
-	if strings.Contains(sentence, phrases[code]) {
-		return sentence
-	}
-	return sentence + " (" + phrases[code] + ")"
-}
-
-// DecodeReply infers a reason code from the text of a node's HTTP error, for replies that carry no
-// code. It returns "" if it does not recognise the text.
-func DecodeReply(sentence string) Code {
-	switch {
-	case legacyMatches(sentence, UnknownPath):
-		return UnknownPath
-	case legacyMatches(sentence, AwaitsEnrolment):
-		return AwaitsEnrolment
-	case strings.Contains(sentence, "parse schema: unknown field"):
-		return UnknownField
-	}
-	return ""
-}
-
 // DecodeWarning recovers the kind and the column of a validation warning that was stored as text
 // only. A column name may contain any character, so it cannot be parsed out of the text.
 // DecodeWarning searches the text for each of the given column names instead.

@@ -96,7 +96,7 @@ func (r *Reason) String() string {
 }
 
 // Sentence returns the text to store or transmit together with the code. It keeps the wording that
-// older versions of choir can parse, so it may differ from the text that String shows to users.
+// replaying the log must reproduce, so it may differ from the text that String shows to users.
 func (r *Reason) Sentence() string {
 	switch {
 	case r == nil:
@@ -104,8 +104,7 @@ func (r *Reason) Sentence() string {
 	case r.Text != "" || !r.renderable():
 		return r.Text
 	}
-	sentence := r.render(cmp.Or(frozen[r.Code], texts[r.Code]), (*Reason).Sentence)
-	return withLegacyPhrase(sentence, r.Code)
+	return r.render(cmp.Or(frozen[r.Code], texts[r.Code]), (*Reason).Sentence)
 }
 
 // Err returns an error whose text is the reason's Sentence, and for which errors.Is matches the

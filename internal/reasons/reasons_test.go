@@ -146,20 +146,9 @@ func TestSentencesOfOlderVersionsDecode(t *testing.T) {
 	if r := Decode("its run failed: on hold"); r.Is(OnHold) || Decode("") != nil {
 		t.Error("a prefix matches inside a sentence, or an empty sentence is a reason")
 	}
-	for sentence, want := range map[string]Code{
-		"unknown path /v2/x; /v2/openapi.json lists all paths": UnknownPath,
-		`set schema: parse schema: unknown field "key"`:        UnknownField,
-		"it waits for a coordinator to enrol it: refused":      AwaitsEnrolment,
-		"model toy is not here":                                "",
-	} {
-		if got := DecodeReply(sentence); got != want {
-			t.Errorf("%q decodes as %q, want %q", sentence, got, want)
-		}
-	}
 }
 
-// Older versions parse some sentences, so rewording a code's message must not change those
-// sentences.
+// The log stores frozen sentences, so rewording a code's message must not change them.
 func TestRewordingChangesNoSentence(t *testing.T) {
 	parsed := slices.Concat(slices.Collect(maps.Keys(prefixes)), slices.Collect(maps.Keys(phrases)),
 		[]Code{FetchesEncoder, EncodesTexts, SawFork, DoesWorse, RoundAbandoned})
@@ -176,7 +165,7 @@ func TestRewordingChangesNoSentence(t *testing.T) {
 		}
 	}
 	for _, c := range parsed {
-		if sentence := sample(c).Sentence(); !Decode(sentence).Is(c) {
+		if sentence := sample(c).Sentence(); frozen[c] != "" && !Decode(sentence).Is(c) {
 			t.Errorf("%q is not recognised as %s", sentence, c)
 		}
 	}

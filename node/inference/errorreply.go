@@ -1,7 +1,6 @@
 package inference
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -108,9 +107,9 @@ func NewCommandErrorReply(err error) ErrorReply {
 // Err converts the reply back to an error. The result matches the same sentinel error as the node's
 // original error.
 func (e ErrorReply) Err() error {
-	err, name := errors.New(e.Error), cmp.Or(e.Reason, string(reasons.DecodeReply(e.Error)))
+	err := errors.New(e.Error)
 	for _, r := range namedErrors {
-		if r.name == name || slices.Contains(strings.Fields(e.Reasons), r.name) {
+		if r.name == e.Reason || slices.Contains(strings.Fields(e.Reasons), r.name) {
 			err = usererr.WithKind(err, r.err)
 		}
 	}

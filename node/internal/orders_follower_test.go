@@ -32,7 +32,6 @@ type centre struct {
 
 	mu         sync.Mutex // guards the fields below
 	orders     []*choirv1.ProvenOrder
-	speaks     uint32
 	unproven   bool  // no majority has signed the log
 	failure    error // error that the handlers return
 	obeyed     []uint64
@@ -72,7 +71,7 @@ func erasure(node string) audit.Order {
 
 func (c *centre) news() *choirv1.OrderNews {
 	return &choirv1.OrderNews{Count: uint64(len(c.orders)), Last: uint64(len(c.orders)),
-		Protocol: c.speaks, Unanswered: c.unanswered}
+		Unanswered: c.unanswered}
 }
 
 func (c *centre) sync(
@@ -147,43 +146,20 @@ func TestOrderIsObeyedAndConfirmedOnce(t *testing.T) {
 	})
 }
 
-func TestGapsWaitForCoordinatorsThatCanReadThem(t *testing.T) {
+func TestAConfirmationNamesGapsAndSkippedTables(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCentre(t)
-		c.speaks = 3
 		c.give(seal.RoleOfficer, erasure("n1"), customer)
-		if err := c.follow().Confirm(1, audit.OutcomePartial, audit.GapRows); err != nil {
+		err := c.follow().Confirm(1, audit.OutcomePartial, audit.GapRows, "sales", "stock")
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.follow()
-		c.speaks = 4
-		c.follow()
-		c.follow()
-		var got []string
-		for _, answer := range c.confirmed[1:] {
-			got = append(got, answer.Outcome+" "+answer.Gaps)
-		}
-		if want := []string{"partial ", "partial rows"}; !slices.Equal(got, want) {
-			t.Errorf("answers %q, want %q", got, want)
+		a := c.confirmed[len(c.confirmed)-1]
+		if a.Outcome != audit.OutcomePartial || a.Gaps != audit.GapRows || a.Skipped != "sales, stock" {
+			t.Errorf("confirmed %+v", a)
 		}
 	})
-}
-
-func TestSkippedTablesAreNamedOrRemainAGap(t *testing.T) {
-	for speaks, want := range map[uint32]string{5: "partial column ", 6: "done none sales, stock"} {
-		synctest.Test(t, func(t *testing.T) {
-			c := newCentre(t)
-			c.speaks = speaks
-			c.give(seal.RoleOfficer, erasure("n1"), customer)
-			if err := c.follow().Confirm(1, audit.OutcomeDone, audit.NoGaps, "sales", "stock"); err != nil {
-				t.Fatal(err)
-			}
-			c.follow()
-			if a := c.confirmed[len(c.confirmed)-1]; a.Outcome+" "+a.Gaps+" "+a.Skipped != want {
-				t.Errorf("protocol %d: %+v, want %q", speaks, a, want)
-			}
-		})
-	}
 }
 
 func TestUnverifiedOrderIsNotObeyed(t *testing.T) {

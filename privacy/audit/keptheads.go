@@ -36,8 +36,7 @@ func (k KeptHead) Verify(root *x509.Certificate) error {
 type KeptHeads struct {
 	Newest KeptHead
 	Root   string // fingerprint of the root certificate used to verify the newest head
-	// Proves is true if the coordinators must prove that each new log head extends the saved one.
-	// It is set once the federation has used protocol version 3.
+	// Proves has no effect, because proofs are always required. Stored files have the field.
 	Proves bool
 	Fork   []KeptHead // two conflicting heads if a fork was detected; otherwise empty
 	// Lost holds earlier log heads, oldest first. Each covers records that were lost when the

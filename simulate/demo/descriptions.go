@@ -75,7 +75,7 @@ var descriptions = []*Description{
 			Architecture: model.Architecture{Name: "next-item"},
 			Head:         model.Head{Recommend: model.RecommendBaskets, Repeats: true},
 		}, func(spec *choirv1.JobSpec) {
-			spec.Protocol, spec.Personalise = protocol.Baskets.Version(), true
+			spec.Personalise = true
 		}),
 		metrics:       figuresOf(scorecard.BasketFigures()),
 		localTestOnly: true,
@@ -179,7 +179,7 @@ func job(
 ) func(*schemas.Schema, int, uint64, uint64) *choirv1.JobSpec {
 	return func(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
 		spec := federation.Job(name, schema, &settings, nodes, rounds, seed)
-		spec.Protocol = protocol.AllLabelKinds.Version()
+		spec.Protocol = protocol.Floor
 		adjust(spec)
 		return spec
 	}

@@ -17,7 +17,6 @@ package updatecodec
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/protocol"
 )
 
 // Encoding encodes updates for rounds that do not use secure aggregation. The round's settings (a
@@ -25,25 +24,16 @@ import (
 // and vectors are dense or sparse. An Encoding is safe for concurrent use.
 type Encoding struct {
 	shape fedavg.Shape
-	bits  int // bits per packed coordinate; 0 means whole bytes
 }
 
 // Of returns the encoding of a round's updates.
-func Of(shape fedavg.Shape) Encoding { return Encoding{shape, shape.Bits} }
-
-// ForProtocol returns the encoding that coordinators with the given protocol version can read.
-func (e Encoding) ForProtocol(version uint32) Encoding {
-	if !protocol.UpdateCodec.In(version) {
-		e.bits = 0
-	}
-	return e
-}
+func Of(shape fedavg.Shape) Encoding { return Encoding{shape} }
 
 // Encode returns the payload that a node signs. It returns an error for an update that the
 // coordinators would reject.
 func (e Encoding) Encode(h fedavg.Header, u *fedavg.Update) ([]byte, error) {
 	p := &fedavg.Payload{Header: h, Update: *u}
-	p.Sparse, p.Bits, p.Coded = e.shape.Sparse, e.bits, e.shape.Coded
+	p.Sparse, p.Bits, p.Coded = e.shape.Sparse, e.shape.Bits, e.shape.Coded
 	if err := p.Check(e.shape); err != nil {
 		return nil, err
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // EvaluationForProtocol converts an evaluation to the form that the given protocol version
-// supports. Version 4 added extra values that make the sum of squared errors more precise. Older
-// coordinators reject these values, so they get the less precise form.
+// supports. Version 4 added extra values that make the sum of squared errors more precise.
+// Replaying an older log must still reject these values.
 func EvaluationForProtocol(version uint32, judge task.Task, e model.Evaluation) model.Evaluation {
 	fine, ok := judge.(interface{ Coarsen(*model.Evaluation) })
 	if ok && !protocol.FineSquaredErrors.In(version) {

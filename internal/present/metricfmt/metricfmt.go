@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"choir.example/internal/present/format"
-	"choir.example/model"
-	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -31,9 +29,6 @@ func Of(e *choirv1.EvaluationSum) Quality {
 	}
 	q := Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures,
 		Reported: e.Reported}
-	if len(q.Figures) == 0 { // older coordinators do not send Figures
-		q.Figures = legacyMetrics(e)
-	}
 	// An external trainer with its own data reports only accuracy and loss. If it reports no
 	// correct predictions, assume that it does not measure accuracy, and keep only the loss.
 	if f := q.Figures; e.Correct == 0 && len(f) == 2 && f[0].Key == "accuracy" {
@@ -41,28 +36,6 @@ func Of(e *choirv1.EvaluationSum) Quality {
 			Lower: true}}
 	}
 	return q
-}
-
-// legacyMetrics computes the metrics from the fields that coordinators of protocol version 1 send.
-func legacyMetrics(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
-	classification := task.ForClasses(1)
-	// There is no AUC if the label has more than two classes, or if only one of its two classes
-	// occurred. Use the multiclass metrics in both cases.
-	if e.AucMillionths == 0 {
-		classification = task.ForClasses(2)
-	}
-	values := task.Values(classification,
-		&model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss})
-	for i, f := range classification.Figures() {
-		if f.Key == "auc" {
-			values[i] = e.AucMillionths
-		}
-		if values[i] != task.Unknown {
-			out = append(out, &choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: values[i],
-				Lower: f.Lower})
-		}
-	}
-	return out
 }
 
 // MarshalJSON encodes the metrics as an object indexed by metric key. A built-in metric overrides a

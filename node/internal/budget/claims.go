@@ -158,7 +158,7 @@ func (k *Succession) handleReply(
 // privacy budget transfer. If it is, retrying with another coordinator would not help. A nil error
 // means acceptance, which is final.
 func IsDefinitive(callErr error) bool {
-	return slices.Contains([]codes.Code{codes.OK, codes.Unimplemented, codes.NotFound,
+	return slices.Contains([]codes.Code{codes.OK, codes.NotFound,
 		codes.FailedPrecondition, codes.InvalidArgument}, status.Code(callErr))
 }
 
@@ -166,17 +166,14 @@ func IsDefinitive(callErr error) bool {
 // transfer, or "" if they accepted it. If they made no decision, for example because they were
 // unreachable, it returns callErr.
 //
-// Two errors count as acceptance if the request states that the rows have spent no budget: the
-// coordinators are too old to support transfers, or they have no record of the rows' previous node.
+// If the request states that the rows have spent no budget, it also counts as acceptance that the
+// coordinators have no record of the rows' previous node.
 func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 	switch code := status.Code(callErr); {
 	case callErr == nil || !IsDefinitive(callErr):
 		return "", callErr
-	case r.Basis == audit.BasisUnspent && (code == codes.Unimplemented || code == codes.NotFound):
+	case r.Basis == audit.BasisUnspent && code == codes.NotFound:
 		return "", nil
-	case code == codes.Unimplemented:
-		return "the coordinators run a version of choir that cannot transfer a privacy budget; " +
-			"upgrade them", nil
 	}
 	// The message comes from a coordinator and is shown in the node owner's terminal, so truncate
 	// it and escape any control characters.

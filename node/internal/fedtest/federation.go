@@ -120,6 +120,9 @@ func (p *Federation) Serve(address string, cred *seal.Credential, root *seal.Roo
 	if s.Orders != nil {
 		choirv1.RegisterOrdersServer(server, s.Orders)
 	}
+	if s.Heads != nil {
+		choirv1.RegisterHeadsServer(server, s.Heads)
+	}
 	if s.Masking != nil {
 		choirv1.RegisterMaskingServer(server, s.Masking)
 	}

@@ -1,8 +1,8 @@
 package fedtest
 
 import (
-	"maps"
 	"slices"
+	"sync"
 	"testing"
 
 	"choir.example/internal/encoding/blob"
@@ -25,9 +25,13 @@ type Publisher struct {
 	// From, if set, marks the releases as rollbacks to this earlier version.
 	From   uint64
 	Window *choirv1.RowWindow // range of rows that the releases were trained and evaluated on
-	// History is an optional audit log. If it is set, Prove uses these records instead of a minimal
-	// log.
+	// History is an optional audit log. Prove first appends those of its records that the log
+	// lacks.
 	History []audit.Record
+
+	mu      sync.Mutex // guards the fields below
+	log     audit.Log
+	records []string // the encoded records of log
 }
 
 // NewPublisher returns a Publisher with no coordinators and no releases.
@@ -54,33 +58,6 @@ func (s *Publisher) Add(t testing.TB, m *model.Model, version uint64) *audit.Rel
 	return rel
 }
 
-// Prove returns an inclusion proof for a record in a short audit log. The named coordinators sign
-// the log head. If no names are given, all coordinators sign it.
-func (s *Publisher) Prove(record audit.Record, signers ...string) audit.Proof {
-	log := audit.NewLog([][]byte{audit.Encode(&audit.NodeRevoked{Node: "x"}), audit.Encode(record),
-		audit.Encode(&audit.NodeRevoked{Node: "y"})})
-	leaf := 1
-	if s.History != nil {
-		log, leaf = audit.Log{}, slices.Index(s.History, record)
-		for _, r := range s.History {
-			log = log.Append(audit.Encode(r))
-		}
-	}
-	h := audit.Head{Cluster: "test", Size: log.Size(), Root: log.Root()}
-	if len(signers) == 0 {
-		signers = slices.Sorted(maps.Keys(s.Coordinators))
-	}
-	for _, name := range signers {
-		h.Signatures = append(h.Signatures, audit.Signature{Signer: name,
-			Signature: seal.Sign(s.Coordinators[name].Key, audit.DomainHead, h.Message())})
-	}
-	p, err := log.Prove(uint64(leaf), h)
-	if err != nil {
-		panic(err) // unreachable: the record is in the log
-	}
-	return p
-}
-
 // ReleaseReply returns an honest coordinator's response to a request for a release.
 func (s *Publisher) ReleaseReply(rel *audit.Released) *choirv1.Release {
 	out := &choirv1.Release{Model: rel.Model, Version: rel.Version, Proof: s.Prove(rel).Encode(),
@@ -95,6 +72,7 @@ func (s *Publisher) ReleaseReply(rel *audit.Released) *choirv1.Release {
 func (s *Publisher) Service() *Service {
 	return &Service{
 		OnPoll: Hold,
+		Heads:  s.Heads(),
 		OnRelease: func(r *choirv1.ReleaseRequest) (*choirv1.Release, error) {
 			s.Asked++
 			if rel := s.Releases[r.Model]; rel != nil {

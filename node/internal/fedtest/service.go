@@ -1,6 +1,7 @@
 package fedtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,11 @@ import (
 	"time"
 
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 )
 
 // Service is a mock coordinator whose responses are defined by a test. An RPC whose handler is nil
@@ -29,6 +32,7 @@ type Service struct {
 	Masking   choirv1.MaskingServer
 	Register  func(*grpc.Server) // registers additional gRPC services
 	Orders    choirv1.OrdersServer
+	Heads     choirv1.HeadsServer
 }
 
 func (s *Service) Enrol(ctx context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
@@ -58,7 +62,23 @@ func (s *Service) Poll(ctx context.Context, r *choirv1.PollRequest) (*choirv1.Po
 	if s.OnPoll == nil {
 		return s.UnimplementedNodesServer.Poll(ctx, r)
 	}
-	return s.OnPoll(ctx, r)
+	reply, err := s.OnPoll(ctx, r)
+	return withProtocol(reply), err
+}
+
+// withProtocol states the current protocol version wherever a test's reply has none.
+func withProtocol(reply *choirv1.PollReply) *choirv1.PollReply {
+	if reply.GetTask() == nil && reply.GetOrders() == nil {
+		return reply
+	}
+	reply = proto.CloneOf(reply)
+	if reply.Task != nil {
+		reply.Task.Protocol = cmp.Or(reply.Task.Protocol, protocol.Current)
+	}
+	if reply.Orders != nil {
+		reply.Orders.Protocol = cmp.Or(reply.Orders.Protocol, protocol.Current)
+	}
+	return reply
 }
 
 func (s *Service) Upload(stream choirv1.Nodes_UploadServer) error {
@@ -100,6 +120,11 @@ func Drain(stream choirv1.Nodes_UploadServer) (*choirv1.UploadHeader, []byte, er
 		return nil, nil, err
 	}
 	h := first.GetHeader()
+	if h.GetResume() {
+		if err := stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Offset{}}); err != nil {
+			return h, nil, err
+		}
+	}
 	var envelope []byte
 	for uint64(len(envelope)) < h.GetSize() {
 		m, err := stream.Recv()

@@ -1,7 +1,6 @@
 package orders
 
 import (
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -13,7 +12,6 @@ import (
 
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/pause"
-	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -170,25 +168,16 @@ func (f *Follower) Confirm(number uint64, outcome, gaps string, skipped ...strin
 	if e == nil {
 		return fmt.Errorf("confirm order %d: the order is unknown to this node", number)
 	}
-	// The officer must not read "done" without learning which tables were skipped.
-	if len(skipped) > 0 && !protocol.SkippedTables.In(cmp.Or(f.announced.GetProtocol(), e.Protocol)) {
-		outcome, gaps, skipped = audit.OutcomePartial, withColumnGap(gaps), nil
-	}
 	e.Gaps, e.Skipped = gaps, joinTables(skipped)
 	f.signOutcome(e, outcome)
 	f.signal()
 	return f.verified.save()
 }
 
-// signOutcome signs a confirmation with the given outcome. It includes e.Gaps, the reasons why an
-// erasure may be incomplete, if the coordinators' protocol version supports that field. f.mu must
-// be held.
+// signOutcome signs a confirmation with the given outcome. f.mu must be held.
 func (f *Follower) signOutcome(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
-		TimeMS: f.Now().UnixMilli()}
-	if protocol.ConfirmationGaps.In(cmp.Or(f.announced.GetProtocol(), e.Protocol)) {
-		c.Gaps, c.Skipped = e.Gaps, e.Skipped
-	}
+		TimeMS: f.Now().UnixMilli(), Gaps: e.Gaps, Skipped: e.Skipped}
 	if last := e.Answer; last != nil && last.Outcome == outcome &&
 		(c.Gaps == "" || c.Gaps == last.Gaps) {
 		return
@@ -234,9 +223,7 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	defer f.mu.Unlock()
 	req = &choirv1.SyncOrdersRequest{Known: f.known()}
 	for _, e := range f.verified.entries {
-		// The signed confirmation (e.Answer) should include e.Gaps, the reasons why the erasure may
-		// be incomplete. They are left out while the coordinators are too old to support them. Sign
-		// the confirmation again, in case the coordinators have since been upgraded.
+		// A stored confirmation from before protocol version 4 lacks e.Gaps, so sign it again.
 		if e.Answer != nil && e.Answer.Gaps != e.Gaps {
 			f.signOutcome(e, e.Answer.Outcome)
 		}
@@ -392,7 +379,6 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 		d.secret = nil
 	}
 	e := f.verified.add(d.Order)
-	e.Protocol = f.announced.GetProtocol()
 	// Ignore an error from this save. If the disk is full, the handler may free some space. The
 	// orders are saved again after the handler has run, and an error is reported then.
 	_ = f.verified.save()

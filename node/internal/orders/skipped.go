@@ -2,11 +2,9 @@ package orders
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"choir.example/internal/present/format"
-	"choir.example/privacy/audit"
 )
 
 // maxTableBytes keeps the result of joinTables below the limit of audit.Confirmation.Skipped.
@@ -23,11 +21,4 @@ func joinTables(names []string) string {
 		text = longer
 	}
 	return strings.TrimSuffix(text, ", ")
-}
-
-// withColumnGap adds audit.GapColumn to a value of audit.Confirmation.Gaps.
-func withColumnGap(gaps string) string {
-	named := append(strings.Split(gaps, ","), audit.GapColumn)
-	absent := func(gap string) bool { return !slices.Contains(named, gap) }
-	return strings.Join(slices.DeleteFunc(audit.Gaps(), absent), ",")
 }

@@ -37,13 +37,9 @@ type entry struct {
 	Taken  bool         // true once the order's handler has succeeded
 	// Answer is the node's latest confirmation, or nil if there is none yet.
 	Answer *audit.Confirmation `json:",omitempty"`
-	// Gaps lists the reasons why an erasure may be incomplete. They are added to the confirmation
-	// (Answer) once the coordinators use a protocol version that can carry them.
+	// Gaps lists the reasons why an erasure may be incomplete.
 	Gaps string `json:",omitempty"`
 	Sent bool   // true once a coordinator has accepted the confirmation in Answer
-	// Protocol is the federation's protocol version when the order arrived. A successor needs it,
-	// because polls announce the version only to nodes that an order names.
-	Protocol uint32 `json:",omitempty"`
 	// Skipped is the value of audit.Confirmation.Skipped.
 	Skipped string `json:",omitempty"`
 

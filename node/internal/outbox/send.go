@@ -32,8 +32,7 @@ type Delivery struct {
 // ackGracePeriod.
 func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 	t, h := d.Task, d.Header
-	u := &transport.Upload{Key: t.Key, To: d.To, Protocol: t.Protocol, Disk: d.Disk,
-		Progress: d.Progress}
+	u := &transport.Upload{Key: t.Key, To: d.To, Disk: d.Disk, Progress: d.Progress}
 	if err := u.Seal(d.Payload, o.deps.ID.Key); err != nil {
 		return nil, err
 	}

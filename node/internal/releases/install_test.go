@@ -302,7 +302,7 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 			p := s.Prove(s.Releases["toy"])
 			p.Record = audit.Encode(f)
 			return p.Encode()
-		}, "record 1 is not in the log of 3 records"},
+		}, "is not in the log of"},
 		"the proof of another model": {func(s *fedtest.Publisher, f *audit.Released,
 			_ *fedtest.Publisher) []byte {
 			f.Model = "tay"

@@ -111,7 +111,7 @@ func (v Reviewer) checkJobs(ctx context.Context, r *record) bool {
 	}
 	changes, err := v.Changes(ctx)
 	if err != nil {
-		return status.Code(err) == codes.Unimplemented
+		return false
 	}
 	r.JobsNeed = nil
 	for _, c := range changes {

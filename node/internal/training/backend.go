@@ -13,7 +13,6 @@ import (
 	"choir.example/internal/job/family"
 	outside "choir.example/internal/job/trainer"
 	"choir.example/internal/job/trainermetrics"
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/refusal"
@@ -161,9 +160,7 @@ func (externalBackend) open(
 	}
 	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
-	// Collect the external trainer's own metrics only if the job uses them and the task's protocol
-	// version supports them. Older coordinators cannot decode these metrics.
-	session.Reports = s.ReportsTrainerMetrics() && protocol.TrainerExchange.In(t.Protocol)
+	session.Reports = s.ReportsTrainerMetrics()
 	return externalBackend{w, session}, nil
 }
 

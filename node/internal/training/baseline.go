@@ -13,9 +13,8 @@ import (
 )
 
 // baselineCounts returns the counts from which the coordinators compute the baseline's metrics.
-// They cover the same validation rows as the node's evaluations. `misses` is true if the
-// evaluations include unlisted labels.
-func (w *Trainer) baselineCounts(s *ParsedJob, r *reviewer, misses bool) ([]int64, error) {
+// They cover the same validation rows as the node's evaluations.
+func (w *Trainer) baselineCounts(s *ParsedJob, r *reviewer) ([]int64, error) {
 	if baseline.Len(s.Schema) == 0 {
 		return nil, nil
 	}
@@ -30,7 +29,7 @@ func (w *Trainer) baselineCounts(s *ParsedJob, r *reviewer, misses bool) ([]int6
 		}
 		counter.SetPopularity(r.cards.known)
 	}
-	if err := w.rows.Validation(counter.Add); err != nil || !misses {
+	if err := w.rows.Validation(counter.Add); err != nil {
 		return counter.Scalars(), err
 	}
 	unlisted, err := w.rows.Unlisted()

@@ -82,6 +82,7 @@ func TestTestbedDecidesTraining(t *testing.T) {
 		t.Fatal(err)
 	}
 	want.Evaluations = make([]model.Evaluation, 1)
+	want.Cut = fedavg.Cut{Updates: 1}
 	if bytesOf(got) != bytesOf(want) {
 		t.Error("another update than of the host's examples")
 	}

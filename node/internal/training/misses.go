@@ -3,17 +3,15 @@ package training
 import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
-	"choir.example/internal/protocol"
 	"choir.example/model"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // addMisses counts the validation rows whose class or item the job's schema does not list as wrong
 // predictions. Withholding rare values would otherwise improve the metrics.
-func (w *Trainer) addMisses(t *choirv1.Task, s *ParsedJob, e *model.Evaluation) error {
+func (w *Trainer) addMisses(s *ParsedJob, e *model.Evaluation) error {
 	kind := s.Schema.LabelColumn().Kind
 	listed := kind == schemas.Category || kind == schemas.ID
-	if !listed || e.Examples == 0 || !protocol.UnlistedLabels.In(t.Protocol) {
+	if !listed || e.Examples == 0 {
 		return nil
 	}
 	n, err := w.rows.Unlisted()

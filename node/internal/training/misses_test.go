@@ -6,7 +6,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
@@ -28,7 +27,6 @@ func TestUnlistedClassesCountAsMisses(t *testing.T) {
 	storetest.Import(t, table, store.Validation, "x,y\n"+strings.Repeat("1,a\n2,rare\n3,a\n4,b\n", 10))
 	round := b.task(func(t *choirv1.Task) {
 		t.Kind, t.Job.Schema = choirv1.RoundKind_ROUND_KIND_STATISTICS, s.Encode()
-		t.Protocol = protocol.V6
 	})
 	stats := fedtest.Must(schemas.NewStatistics(s, b.do(round).Scalars))
 	network := b.lastJob.Network
@@ -38,23 +36,20 @@ func TestUnlistedClassesCountAsMisses(t *testing.T) {
 		Statistics: stats, Params: params})
 	round.Kind, round.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, id
 	round.Candidates, round.Reviewed, round.BaselineCounts = [][]byte{id, id}, []uint32{0}, true
+	round.Scorecards = true
 	for _, c := range []struct {
-		version       uint32
 		limit         int
 		correct, rows int64
-	}{{protocol.V5, 99, 20, 30}, {protocol.V6, 99, 20, 40}, {protocol.V6, 20, 10, 20}} {
+	}{{99, 20, 40}, {20, 10, 20}} {
 		budget := fedtest.Must(examples.NewBudget("", 0))
 		budget.MaxRows = c.limit
-		round.Protocol, b.Examples = c.version, examples.NewPool(budget)
-		round.Scorecards = c.version == protocol.V6
+		b.Examples = examples.NewPool(budget)
 		u := b.do(round)
-		if round.Scorecards {
-			at := len(u.Scalars) - baseline.Len(s)
-			card := baseline.Metrics{Groups: c.rows}.WithCard(s, u.Scalars[at-baseline.CardLen(s):],
-				u.Scalars[at:], c.rows, 1).Scorecard
-			if card.Model != 500_000 || card.Baseline != 500_000 {
-				t.Errorf("%+v: scorecard %+v", c, card)
-			}
+		at := len(u.Scalars) - baseline.Len(s)
+		card := baseline.Metrics{Groups: c.rows}.WithCard(s, u.Scalars[at-baseline.CardLen(s):],
+			u.Scalars[at:], c.rows, 1).Scorecard
+		if card.Model != 500_000 || card.Baseline != 500_000 {
+			t.Errorf("%+v: scorecard %+v", c, card)
 		}
 		for _, e := range u.Evaluations {
 			base := baseline.Measure(s, &e, u.Scalars[len(u.Scalars)-baseline.Len(s):])

@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
-	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
@@ -108,8 +107,8 @@ func (w *Trainer) review(
 		ages[band].Squares += excess * float64(ages[band].Count)
 	}
 	r.add(t, ages, kept, loss.MinEffect())
-	err = w.addMisses(t, s, &e)
-	return updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e), err
+	err = w.addMisses(s, &e)
+	return e, err
 }
 
 // add records the next model's losses: by age band, and for each row in the evaluation window.

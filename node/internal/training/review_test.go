@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -22,7 +21,7 @@ import (
 // the two candidates.
 func (b *testTrainer) reviewing(served *model.Model) *choirv1.Task {
 	return b.task(func(t *choirv1.Task) {
-		t.Kind, t.Protocol = choirv1.RoundKind_ROUND_KIND_EVALUATE, protocol.V4
+		t.Kind = choirv1.RoundKind_ROUND_KIND_EVALUATE
 		t.Candidates = [][]byte{t.Model, b.publish(fedtest.Quantised(b.t)), b.publish(served)}
 		t.Reviewed, t.AgainstServed = []uint32{0, 2}, true
 	})
@@ -110,7 +109,6 @@ func TestAReviewCountsDays(t *testing.T) {
 		storetest.Import(t, table, store.Validation, text)
 		round := b.task(func(t *choirv1.Task) {
 			t.Kind, t.Job.Schema = choirv1.RoundKind_ROUND_KIND_STATISTICS, s.Encode()
-			t.Protocol = protocol.V6
 		})
 		stats := fedtest.Must(schemas.NewStatistics(s, b.do(round).Scalars))
 		for seed := range uint64(2) {

@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
@@ -33,7 +32,7 @@ func TestScorecardsByHand(t *testing.T) {
 	storetest.Import(t, table, store.Validation, "x,y\n"+strings.Repeat("1,23\n", 17))
 	round := b.task(func(t *choirv1.Task) {
 		t.Kind, t.Job.Schema = choirv1.RoundKind_ROUND_KIND_EVALUATE, s.Encode()
-		t.Protocol, t.Job.WeightCap = protocol.V6, fedavg.MaxWeight
+		t.Job.WeightCap = fedavg.MaxWeight
 		t.Reviewed, t.AgainstServed, t.Scorecards = []uint32{0, 1}, true, true
 	})
 	network := fedtest.Must(jobspec.Parse(round.Job, nil)).Network

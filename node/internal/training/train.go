@@ -14,10 +14,8 @@ import (
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/family"
-	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/predict/predictor"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -76,9 +74,7 @@ func (w *Trainer) train(
 		return nil, err
 	}
 	w.epochTimes.end(t.Job.Name)
-	if protocol.OverflowCounts.In(t.Protocol) {
-		u.Cut = fedavg.Cut{Updates: 1, Coordinates: int64(client.Saturated())}
-	}
+	u.Cut = fedavg.Cut{Updates: 1, Coordinates: int64(client.Saturated())}
 	if needs.Memory > 0 {
 		if err := w.StrategyState.savePending(t.Key, s.spec, client.Memory()); err != nil {
 			return nil, err
@@ -152,14 +148,9 @@ func (w *Trainer) runValidation(
 	}
 	e, err = w.rows.Evaluate(m.Statistics, measured, used, m.Network.Outputs())
 	if err == nil {
-		err = w.addMisses(t, s, &e)
+		err = w.addMisses(s, &e)
 	}
-	if !protocol.AllLabelKinds.In(t.Protocol) {
-		// The task uses an older protocol version, whose coordinators cannot decode the
-		// evaluation's task-specific sums.
-		e.Sums = nil
-	}
-	return updatecodec.EvaluationForProtocol(t.Protocol, measured, e), cmp.Or(err, p.Err())
+	return e, cmp.Or(err, p.Err())
 }
 
 // globalModel fetches the model that the round starts from. The model file normally includes the
@@ -280,7 +271,7 @@ func (w *Trainer) evaluate(
 	if schemas.HasTextLabel(s.Schema) {
 		counts, err = w.untunedCounts(ctx, t, s, r)
 	} else {
-		counts, err = w.baselineCounts(s, r, protocol.UnlistedLabels.In(t.Protocol))
+		counts, err = w.baselineCounts(s, r)
 	}
 	u.Scalars = append(u.Scalars, counts...)
 	return u, err

@@ -184,7 +184,7 @@ func (w *Trainer) Work(
 		return err
 	}
 	shape := s.ForTask(t.Task).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
-	if err := use(u, updatecodec.Of(shape).ForProtocol(t.Protocol)); err != nil {
+	if err := use(u, updatecodec.Of(shape)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {

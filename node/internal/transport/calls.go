@@ -5,9 +5,6 @@ import (
 
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // GetRelease requests a release from each coordinator in turn, and passes each response to the
@@ -80,14 +77,14 @@ func (c *Client) inquireOrders(
 
 // ProveHead requests a proof for a log head from each coordinator in turn, and passes each response
 // to the callback `take`. It stops as soon as the callback returns nil. Each coordinator is tried
-// once. The response is nil if a coordinator does not implement the call.
+// once.
 func (c *Client) ProveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {
 	return c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
 		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
-			reply, err := choirv1.NewHeadsClient(l.conn).Prove(ctx, req)
-			if err != nil && status.Code(err) != codes.Unimplemented {
+			reply, err := l.proveHead(ctx, req)
+			if err != nil {
 				return err
 			}
 			return take(reply)

@@ -40,6 +40,8 @@ type link struct {
 	// signer caches the certificate chain from the last receipt that this coordinator signed. The
 	// pointer is never nil.
 	signer atomic.Pointer[signer]
+	// belowFloor is true if the last reply to proveHead showed a protocol version below the floor.
+	belowFloor atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
 	lastData time.Time  // when data last arrived

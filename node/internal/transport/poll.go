@@ -103,7 +103,7 @@ func (c *Client) pollAt(
 	c.requestCompactTask(req)
 	within := time.Duration(req.WaitMs)*time.Millisecond + CallTimeout
 	err = l.call(ctx, within, probeFor, func(ctx context.Context, _ *watchdog) error {
-		reply, err = l.Poll(ctx, req)
+		reply, err = l.poll(ctx, req)
 		return err
 	})
 	if err == nil && reply.Task != nil {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/protocol"
 	"choir.example/node/internal/partial"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -43,7 +42,6 @@ type Upload struct {
 	Key      *choirv1.RoundKey
 	Update   [32]byte // digest of the payload; Seal sets it
 	To       []string // recipients to which the update is encrypted
-	Protocol uint32   // the version that all coordinators support
 	Disk     partial.Dir
 	Progress func(done, total uint64)
 
@@ -82,12 +80,8 @@ func (u *Upload) Seal(payload []byte, key ed25519.PrivateKey) (err error) {
 
 // envelopeDigest returns the digest that tells this ciphertext from all others. Its length and a
 // sample are enough for that, because each encryption has a new key. Damage elsewhere is detected by
-// authenticated encryption, both on this node's disk and at the coordinator. Older coordinators
-// expect the digest of all bytes.
+// authenticated encryption, both on this node's disk and at the coordinator.
 func (u *Upload) envelopeDigest() [32]byte {
-	if !protocol.SampledEnvelopes.In(u.Protocol) {
-		return sha256.Sum256(u.envelope)
-	}
 	const stride, sample = 64 << 10, 256
 	h := sha256.New()
 	fmt.Fprintln(h, len(u.envelope))
@@ -104,9 +98,6 @@ func (u *Upload) fingerprint() string { return fmt.Sprintf("%x %x %q ", u.Update
 func (u *Upload) acknowledged(address string, bytes uint64) {
 	size := uint64(len(u.envelope))
 	u.Progress(bytes, size)
-	if !protocol.ResumableUploads.In(u.Protocol) {
-		return
-	}
 	u.route.first, u.wentBack = address, false
 	if bytes > u.acked[address] {
 		u.acked[address], u.route.advanced = bytes, true
@@ -158,7 +149,7 @@ type uploadStream struct {
 // returns the coordinator's receipt or refusal. It ignores errors from Send, because gRPC reports
 // them again in the next Recv.
 func (s *uploadStream) run() (*choirv1.Outcome, error) {
-	asking := s.sent && protocol.ResumableUploads.In(s.Protocol)
+	asking := s.sent
 	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{
 		Header: &choirv1.UploadHeader{Key: s.Key, Update: s.Update[:], Size: s.size,
 			Envelope: s.digest[:], Resume: asking, Chain: s.signer.digest}}})

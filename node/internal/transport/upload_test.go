@@ -2,13 +2,10 @@ package transport
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
-	"choir.example/internal/protocol"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/partial"
 	"choir.example/privacy/seal"
@@ -18,19 +15,13 @@ import (
 // have changed.
 func TestOnlyStoredCiphertextResumes(t *testing.T) {
 	t.Parallel()
-	for _, version := range []uint32{protocol.V4, protocol.V5} {
-		t.Run(fmt.Sprint(version), func(t *testing.T) { checkStoredCiphertext(t, version) })
-	}
-}
-
-func checkStoredCiphertext(t *testing.T, version uint32) {
 	p := newTestFederation(t, "test")
 	key, payload := p.Key(), make([]byte, 100_000)
 	disk := partial.In(t.TempDir(), fedtest.Box(t, t.TempDir()))
 	to := []string{fedtest.Must(seal.NewEpochKey(1)).Recipient()}
 	others := []string{fedtest.Must(seal.NewEpochKey(1)).Recipient()}
 	sealed := func(payload []byte, to []string) *Upload {
-		u := &Upload{To: to, Protocol: version, Disk: disk, Progress: func(_, _ uint64) {}}
+		u := &Upload{To: to, Disk: disk, Progress: func(_, _ uint64) {}}
 		if err := u.Seal(payload, key); err != nil {
 			t.Fatal(err)
 		}
@@ -39,9 +30,6 @@ func checkStoredCiphertext(t *testing.T, version uint32) {
 	first, second := sealed(payload, to), sealed(payload, to)
 	if first.digest == second.digest {
 		t.Error("two encryptions have the same digest")
-	}
-	if whole := first.digest == sha256.Sum256(first.envelope); whole != (version < protocol.V5) {
-		t.Errorf("the digest covers all bytes: %v", whole)
 	}
 	first.began = time.Time{}
 	first.acknowledged("c2", 1000)

@@ -38,8 +38,7 @@ func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error
 			return nil, why
 		}
 	}
-	_, isOrder := record.(*audit.Order)
-	if err := w.Admit(ctx, p.Head, isOrder); err != nil {
+	if err := w.Admit(ctx, p.Head); err != nil {
 		return nil, err
 	}
 	return record, nil

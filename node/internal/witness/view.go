@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -18,8 +17,6 @@ var (
 		"node has seen")
 	errOtherHistory = errors.New("the log head belongs to a different history than the one this " +
 		"node has seen")
-	errNoProofs = errors.New("the coordinator provides no consistency proofs, which are required " +
-		"since protocol version 3; upgrade the coordinator")
 )
 
 // view is a temporary copy of the audit log heads that the node has stored. The witness modifies
@@ -42,19 +39,6 @@ func (v *view) advance(k audit.KeptHead) {
 	}
 }
 
-// acceptUnproved accepts a log head without a consistency proof, because coordinators that run an
-// old version of choir cannot provide one. It returns an error if the node knows that the
-// coordinators support such proofs, or if the node has seen a fork.
-func (v *view) acceptUnproved(k audit.KeptHead) error {
-	if v.Proves || len(v.Fork) > 0 {
-		return errNoProofs
-	}
-	if k.Head.Size > v.Newest.Head.Size || audit.RestoreBefore(k.Roster.Version) > v.restore() {
-		v.advance(k)
-	}
-	return nil
-}
-
 // accept verifies the log head in a coordinator's reply and stores it as the newest head. `offered`
 // is an optional second log head. If it is not nil, accept also checks that the log in the reply is
 // a continuation of the log that `offered` describes.
@@ -67,7 +51,6 @@ func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) er
 	if err != nil {
 		return err
 	}
-	v.Proves = v.Proves || protocol.ConsistencyProofs.In(reply.Protocol)
 	if !v.isEmpty() {
 		if err := v.checkSuccessor(next, reply); err != nil {
 			return err

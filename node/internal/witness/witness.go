@@ -46,8 +46,7 @@ type Witness struct {
 	Roots  func() seal.Lineage
 	Roster func() (r audit.Roster, ok bool)
 	// ProveHead requests a log head and its consistency proofs. It asks one coordinator after
-	// another, until the `take` callback accepts a reply by returning nil. The callback receives a
-	// nil reply if a coordinator does not support the request.
+	// another, until the `take` callback accepts a reply by returning nil.
 	ProveHead func(ctx context.Context, req *choirv1.ProveHeadRequest,
 		take func(*choirv1.ProveHeadReply) error) error
 
@@ -150,17 +149,12 @@ func (w *Witness) Fork() string {
 
 // Admit returns nil if a log head is signed by a majority of the coordinators and is consistent
 // with the heads that the node has seen before.
-//
-// Old coordinators provide no consistency proofs, so Admit may accept a head without a proof. To
-// forbid this, set requireProof. Callers should set it when they verify a record type from protocol
-// version 3, because coordinators that write such records always support proofs.
-func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) error {
+func (w *Witness) Admit(ctx context.Context, h audit.Head) error {
 	offered, err := w.verify(h)
 	if err != nil {
 		return err
 	}
 	return w.update(ctx, func(v *view) error {
-		v.Proves = v.Proves || requireProof
 		if v.isEmpty() || sameHead(v.Newest.Head, h) {
 			v.advance(offered)
 			return nil
@@ -172,9 +166,6 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) er
 		// a retry.
 		var verdict error
 		err := w.proveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
-			if reply == nil {
-				return v.acceptUnproved(offered)
-			}
 			err := v.accept(reply, &offered)
 			if errors.Is(err, errOtherHistory) {
 				verdict, err = err, nil
@@ -246,9 +237,7 @@ func (w *Witness) refresh(ctx context.Context) error {
 		// nil, so that the call does not count as failed.
 		var verdict error
 		err := w.ProveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
-			if reply != nil {
-				verdict = v.accept(reply, nil)
-			}
+			verdict = v.accept(reply, nil)
 			if errors.Is(verdict, errBehind) {
 				return nil
 			}

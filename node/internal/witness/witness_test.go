@@ -32,7 +32,6 @@ type rig struct {
 	roster   audit.Roster
 	log      audit.Log
 	restored *audit.Restored
-	protocol uint32 // 0 means that the coordinators do not implement the call
 	tamper   func(*choirv1.ProveHeadReply)
 	asked    int
 	bytes    int // size of the last reply
@@ -46,7 +45,7 @@ func must[T any](x T, err error) T {
 }
 
 func newRig(t testing.TB) *rig {
-	r := &rig{t: t, dir: t.TempDir(), random: rand.NewChaCha8([32]byte{1}), protocol: 3,
+	r := &rig{t: t, dir: t.TempDir(), random: rand.NewChaCha8([32]byte{1}),
 		keys: map[string]ed25519.PrivateKey{}, tamper: func(*choirv1.ProveHeadReply) {}}
 	r.root = must(seal.NewRoot("shop", time.Now(), r.random))
 	r.roster = audit.Roster{Cluster: "shop", Version: 1,
@@ -105,11 +104,8 @@ func (r *rig) ask(
 	_ context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {
 	r.asked++
-	if r.protocol == 0 {
-		return take(nil)
-	}
 	h, sizes := r.head(), req.Sizes
-	reply := &choirv1.ProveHeadReply{Head: h.Encode(), Protocol: r.protocol}
+	reply := &choirv1.ProveHeadReply{Head: h.Encode()}
 	if r.restored != nil { // sent even if the node already has it
 		reply.Restored, sizes = audit.Encode(r.restored), append(sizes, r.restored.Records)
 	}
@@ -131,7 +127,7 @@ func (r *rig) ask(
 // both immediately and after a restart.
 func (r *rig) admit(h audit.Head, want error, records uint64, forked bool) {
 	r.t.Helper()
-	err := r.Admit(context.Background(), h, false)
+	err := r.Admit(context.Background(), h)
 	r.restart()
 	if !errors.Is(err, want) && (want != errAny || err == nil) ||
 		r.Records() != records || (r.Fork() != "") != forked {
@@ -249,29 +245,6 @@ func TestARestoreEndsAFork(t *testing.T) {
 	}
 }
 
-func TestOnlyOldFederationsGoWithoutProofs(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	r.protocol = 0
-	r.admit(r.tell("ab"), nil, 2, false)
-	r.admit(r.tell("abc"), nil, 3, false)
-	r.protocol = 2 // a coordinator is upgraded, and may be downgraded again
-	r.admit(r.tell("abcd"), nil, 4, false)
-	r.protocol = 0
-	r.admit(r.tell("abcde"), nil, 5, false)
-	r.protocol = 3
-	r.admit(r.tell("abcdef"), nil, 6, false)
-	r.protocol = 0
-	r.admit(r.tell("aXcdefg"), errNoProofs, 6, false)
-
-	r = newRig(t)
-	r.protocol = 0
-	r.admit(r.tell("ab"), nil, 2, false)
-	if err := r.Admit(t.Context(), r.tell("aXc"), true); !errors.Is(err, errNoProofs) {
-		t.Errorf("an order without a proof: %v", err)
-	}
-}
-
 // An hour of polls while a long log grows needs only six small replies. An unchanged log needs
 // none.
 func TestPollsCostLittle(t *testing.T) {
@@ -317,7 +290,7 @@ func TestDamagedHeadsAreNamed(t *testing.T) {
 			!strings.Contains(again.Loss().Text, "remove "+r.file.Paths()) {
 			t.Fatal(err, again.Loss())
 		}
-		if err := again.Admit(t.Context(), again.tell("abc"), true); err != nil {
+		if err := again.Admit(t.Context(), again.tell("abc")); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -86,6 +86,9 @@ func (f *Federation) Push(
 ) (reply *choirv1.SubmitJobReply, err error) {
 	err = (&failoverConn{f}).tryAll(ctx, func(conn *grpc.ClientConn) error {
 		defer conn.Close()
+		if err := f.checkFloor(ctx, conn); err != nil {
+			return err
+		}
 		reply, err = rpc.Push(ctx, choirv1.NewRolloutsClient(conn), job, model)
 		return err
 	})
@@ -198,6 +201,9 @@ func (a *failoverConn) Invoke(
 	return a.tryAll(ctx, func(conn *grpc.ClientConn) error {
 		defer conn.Close()
 		defer reportWaiting(a.f.Messages, strings.TrimPrefix(conn.Target(), "passthrough:///"))()
+		if err := a.f.checkFloorFor(ctx, conn, method); err != nil {
+			return err
+		}
 		return conn.Invoke(ctx, method, args, reply, opts...)
 	})
 }
@@ -229,6 +235,9 @@ func (a *failoverConn) NewStream(
 	ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	s := &retryStream{conn: a, ctx: ctx, open: func(conn *grpc.ClientConn) (grpc.ClientStream, error) {
+		if err := a.f.checkFloorFor(ctx, conn, method); err != nil {
+			return nil, err
+		}
 		return conn.NewStream(ctx, desc, method,
 			append(slices.Clone(opts), grpc.OnFinish(func(error) { go conn.Close() }))...)
 	}}

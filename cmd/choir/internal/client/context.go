@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -82,8 +83,9 @@ type Federation struct {
 	Role            seal.Role
 	Name            string
 	Credential      *seal.Credential
-	unresponsive    sync.Map   // addresses that have failed to respond during this command
-	Dial            rpc.Dialer // nil means TCP
+	unresponsive    sync.Map    // addresses that have failed to respond during this command
+	floorChecked    atomic.Bool // checkFloor has found no reason to refuse the coordinators
+	Dial            rpc.Dialer  // nil means TCP
 }
 
 const contextHint = "specify a context directory with --context DIR or CHOIR_CONTEXT. If you use " +

@@ -2,18 +2,14 @@ package client
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
-	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // SendEncoders uploads the job's text encoders that the coordinators do not have yet. It calls the
@@ -49,13 +45,11 @@ func (f *Federation) putEncoder(
 ) (stored bool, err error) {
 	err = (&failoverConn{f}).tryAll(ctx, func(conn *grpc.ClientConn) error {
 		defer conn.Close()
+		if err := f.checkFloor(ctx, conn); err != nil {
+			return err
+		}
 		stored, err = rpc.PutEncoder(ctx, choirv1.NewEncodersClient(conn), e.Blob, file, progress)
 		return err
 	})
-	if status.Code(err) == codes.Unimplemented {
-		return false, usererr.WithHint(errors.New("the coordinators run an older version of choir that "+
-			"does not support encoders"),
-			"upgrade all coordinators")
-	}
 	return stored, Explain(err)
 }

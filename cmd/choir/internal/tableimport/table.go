@@ -82,12 +82,7 @@ func (f TableFlag) setSchema(
 	var read []string
 	noCustomers, logged := false, false
 	if hasTable(all, name) {
-		table := h
-		// Select the table by name only if there are several. A node that runs an older version of
-		// choir has just one table, and does not support table names.
-		if len(all) > 1 {
-			table = h.Table(name)
-		}
+		table := h.Table(name)
 		held, err := table.Schema(ctx)
 		if err != nil {
 			return h, err
@@ -119,7 +114,7 @@ func (f TableFlag) setSchema(
 		schema.ReplaceGroups = held.ReplaceGroups // has no effect, so it must not change the digest
 	}
 	schema = zoneFor(t.Err, all, name, schema)
-	if err := sendSchema(ctx, t.Err, h, schema, logged); errors.Is(err, store.ErrWhichTable) {
+	if err := h.SetSchema(ctx, schema); errors.Is(err, store.ErrWhichTable) {
 		return h, usererr.WithHint(err, fmt.Sprintf(
 			"to add rows to the existing table, select it with --table; to create a new table, use "+
 				"--table %s", schema.Name))

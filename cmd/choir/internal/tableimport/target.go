@@ -3,13 +3,10 @@ package tableimport
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
-	"strings"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/job/tablespec"
 	"choir.example/node"
 )
 
@@ -45,7 +42,7 @@ func (d target) SetSchema(ctx context.Context, schema *schemas.Schema) error {
 		return d.Controller.SetSchema(ctx, schema)
 	}
 	own := *schema
-	own.LogPredictions = false // does not affect an import, and an older node would reject it
+	own.LogPredictions = false // does not affect an import
 	*d.pending = pendingSchema{d.Controller, cmp.Or(d.table, schema.Name), &own}
 	return nil
 }
@@ -74,15 +71,7 @@ func (d target) Import(
 	if d.pending == nil {
 		return d.Controller.Import(ctx, file, src)
 	}
-	to, schema := cmp.Or(d.pending.to, d.Controller), d.pending.schema
-	if schema != nil {
-		// An empty file shows whether the node is too old for the schema; see sendSchema.
-		_, err := to.DryRun(ctx, schema, strings.NewReader(""), nil, node.Source{Name: src.Name})
-		if errors.Is(err, schemas.ErrUnknownField) {
-			tablespec.CutOptional(schema)
-		}
-	}
-	return to.DryRun(ctx, schema, file, nil, src)
+	return cmp.Or(d.pending.to, d.Controller).DryRun(ctx, d.pending.schema, file, nil, src)
 }
 
 func (d target) ImportIDX(

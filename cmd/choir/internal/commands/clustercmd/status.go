@@ -53,7 +53,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	for _, r := range s.Replicas {
 		replicas = append(replicas, replicaStatus{r.Name, r.Address, r.State, r.Applied,
 			cli.Timestamp(r.ExpiresMs), r.Version, r.Protocol, r.Trouble, r.DiskBytes})
-		onDisk := "" // older coordinators do not report their disk usage
+		onDisk := "" // unknown if the coordinator did not respond
 		if r.DiskBytes > 0 {
 			onDisk = format.Bytes(r.DiskBytes)
 		}

@@ -11,7 +11,6 @@ import (
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/present/oversight"
-	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -60,7 +59,7 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	} else if terms.Update != nil {
 		d.Terms = terms.Update.Digest()
 	}
-	if d.Limits, err = c.limits(terms, o.Policy.Protocol, clock.Now()); err != nil {
+	if d.Limits, err = c.limits(terms, clock.Now()); err != nil {
 		return err
 	}
 	terms.Decide(d)
@@ -88,20 +87,8 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // limits returns the two limits of an officer's approval: its expiry date, and how many
-// operator-added rounds it covers. If the coordinators' protocol version does not support limits,
-// the result is the zero value.
-func (c *approveCommand) limits(
-	terms *oversight.Terms, protocolVersion uint32, now time.Time,
-) (audit.Limits, error) {
-	if !protocol.ScopedApprovals.In(protocolVersion) {
-		if c.Until != "" && c.Until != "never" {
-			return audit.Limits{}, usererr.WithHint(
-				fmt.Errorf("an end date requires protocol version %d, but the coordinators use an "+
-					"older version", protocol.ScopedApprovals.Version()),
-				"upgrade all coordinators, or approve without --until")
-		}
-		return audit.Limits{}, nil
-	}
+// operator-added rounds it covers.
+func (c *approveCommand) limits(terms *oversight.Terms, now time.Time) (audit.Limits, error) {
 	limits, today := audit.Limits{Set: true, Added: terms.Added}, dp.DayOf(now).String()
 	until := c.Until
 	switch {

@@ -35,7 +35,7 @@ type jobRow struct {
 
 // latestRunText returns the number of a job's latest run, with its progress if it has not ended.
 func latestRunText(j *choirv1.JobStatus) string {
-	if len(j.Runs) == 0 { // an older coordinator
+	if len(j.Runs) == 0 { // no run has been recorded
 		return fmt.Sprint("round ", j.Round)
 	}
 	r := runs.Of(j.Runs)[0]

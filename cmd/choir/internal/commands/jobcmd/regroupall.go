@@ -2,7 +2,6 @@ package jobcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,9 +12,6 @@ import (
 	"choir.example/internal/present/overview"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // regroupAll follows the coordinators' plan. A regrouped job drops out of the plan, so repeating an
@@ -55,11 +51,6 @@ func (c *regroupCommand) fetchPlan(
 	ctx context.Context, monitoring choirv1.MonitoringClient,
 ) ([]*choirv1.RegroupJob, error) {
 	o, err := monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
-	if status.Code(err) == codes.Unimplemented || err == nil && o.RegroupPlan == nil {
-		return nil, usererr.WithHint(
-			errors.New("the coordinator's version of choir is too old for --all"),
-			"run choir job regroup NAME for each job that choir status names")
-	}
 	for _, j := range o.GetRegroupPlan().GetJobs() {
 		if c.Offline && j.OnlyOffline {
 			j.Obstacle = ""

@@ -13,7 +13,8 @@ import (
 )
 
 func auc(x float64) metricfmt.Quality {
-	return metricfmt.Of(&choirv1.EvaluationSum{Nodes: 2, Examples: 9, AucMillionths: int64(x * 1e6)})
+	return metricfmt.Of(&choirv1.EvaluationSum{Nodes: 2, Examples: 9,
+		Figures: []*choirv1.Figure{{Key: "auc", Title: "AUC", Millionths: int64(x * 1e6)}}})
 }
 
 // The metrics of a round describe the model from the previous training round.

@@ -96,7 +96,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *showCommand) print(out io.Writer, v *jobView, s *choirv1.JobStatus) error {
-	withRounds := c.showsRounds() || v.Runs == nil // older coordinators send no runs
+	withRounds := c.showsRounds() || v.Runs == nil
 	reason := v.Reason
 	if !withRounds {
 		reason = withoutPooledMetrics(reason, v.why)
@@ -173,7 +173,7 @@ func withoutPooledMetrics(text string, why *reasons.Reason) string {
 }
 
 // termsOf reconstructs a job's terms from the audit records in the job's status. It returns nil if
-// the coordinator is too old to send those records.
+// the status has no such records.
 func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 	records, err := (&audit.Bundle{Records: s.TermRecords}).Decoded()
 	if err != nil {

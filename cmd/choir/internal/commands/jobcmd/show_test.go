@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-func TestRunsReplaceRoundsUnlessTheCoordinatorIsOlder(t *testing.T) {
+func TestRunsReplaceRoundsIfTheJobHasAny(t *testing.T) {
 	card := &choirv1.Scorecard{Metric: "auc", Model: 810_000, Baseline: 620_000}
 	for _, c := range []struct {
 		runs          []*choirv1.RunStatus

@@ -197,8 +197,6 @@ func (c *pushCommand) requiredMasks(
 	}
 	p, err := f.Officers().GetPolicy(ctx, &choirv1.PolicyRequest{})
 	switch {
-	case status.Code(err) == codes.Unimplemented: // older coordinators have no policy
-		return none, nil
 	case err != nil || p.HideAmong == 0:
 		return none, client.Explain(err)
 	case c.Canary > 0:

@@ -1,7 +1,6 @@
 package nodecmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -9,17 +8,12 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/eval/drift"
 	"choir.example/internal/present/format"
-	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
 // checkAlerts returns the result of --check.
 func checkAlerts(all []node.Alert) error {
-	switch {
-	case all == nil:
-		return usererr.WithHint(errors.New("the running node is too old to compute alerts"),
-			"restart the node with this version of choir")
-	case len(all) > 0:
+	if len(all) > 0 {
 		return cli.ErrSilent
 	}
 	return nil

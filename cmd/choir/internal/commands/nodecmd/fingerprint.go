@@ -2,12 +2,10 @@ package nodecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/usererr"
 )
 
 // fingerprintCommand is `choir node fingerprint`.
@@ -36,9 +34,6 @@ func (c *fingerprintCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case err != nil:
 		return err
-	case s.Fingerprint == "":
-		return usererr.WithHint(errors.New("the node is running an older version of choir"),
-			"restart the node with this version")
 	case c.JSON():
 		return cli.PrintJSON(t.Out, map[string]string{"name": s.Name, "fingerprint": s.Fingerprint})
 	}

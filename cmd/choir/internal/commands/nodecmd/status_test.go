@@ -38,10 +38,3 @@ func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
 		t.Error(got)
 	}
 }
-
-func TestCheckFailsIfTheNodeComputesNoAlerts(t *testing.T) {
-	t.Parallel()
-	if old, healthy := checkAlerts(nil), checkAlerts([]node.Alert{}); old == nil || healthy != nil {
-		t.Error(old, healthy)
-	}
-}

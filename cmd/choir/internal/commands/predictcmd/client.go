@@ -22,7 +22,6 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/reasons"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 )
@@ -193,16 +192,13 @@ func serverError(code int, body []byte) error {
 		if errors.Is(err, node.ErrUnknownPrediction) {
 			return usererr.WithHint(err, "pass the inputs again: choir feedback ID yes KEY=VALUE …")
 		}
-		return usererr.WithHint(&notFoundError{err, errors.Is(err, reasons.UnknownPath)},
+		return usererr.WithHint(&notFoundError{err},
 			"run choir node status to list the node's models")
 	}
 	return err
 }
 
 // notFoundError indicates that the node responded with 404 Not Found.
-type notFoundError struct {
-	error
-	unknownPath bool // the node does not implement the endpoint
-}
+type notFoundError struct{ error }
 
 func (e *notFoundError) Unwrap() error { return e.error }

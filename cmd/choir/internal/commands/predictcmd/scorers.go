@@ -204,10 +204,6 @@ func (c *Command) retryReason(
 		return "", 0, err
 	}
 	switch {
-	case missing.unknownPath:
-		return "", 0, usererr.WithHint(errors.New("the node's version of choir is too old for batch "+
-			"prediction"),
-			"upgrade the node, or score with a model file from choir model pull")
 	case len(served) == 0:
 		return "the node serves no model yet", firstReleaseTimeout, usererr.WithHint(missing,
 			"run choir job list to see whether training has finished, and choir node status to check "+

@@ -3,7 +3,6 @@ package predictcmd
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -32,15 +31,12 @@ func (o *predictionWriter) warnOfSkew(ctx context.Context, t *cli.Terminal, name
 }
 
 // checkSkew asks the node to check a sample for the model at the given URL path, whose release must
-// have the given digest. An older node cannot do that, and has no findings.
+// have the given digest.
 func (s *predictionClient) checkSkew(
 	ctx context.Context, path, digest string, sample skew.Sample,
 ) ([]skew.Finding, error) {
 	request := scoring.EncodeRequest(scoring.Request{Model: digest}, []schemas.Row{sample.Values})
 	body, err := s.send(ctx, http.MethodPost, path+"/skew", "application/octet-stream", request)
-	if missing, ok := errors.AsType[*notFoundError](err); ok && missing.unknownPath {
-		return nil, nil
-	}
 	var reply struct{ Skewed []skew.Finding }
 	if err == nil {
 		err = json.Unmarshal(body, &reply)

@@ -18,7 +18,6 @@ import (
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc/ownerid"
 	"choir.example/internal/usererr"
@@ -153,24 +152,18 @@ func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Feder
 }
 
 // jobsWithExactWeights returns the jobs that have recorded the nodes' exact weights (row counts) in
-// the audit log, or may do so in future rounds. Masked jobs record only coarse weights, unless some
-// nodes run an older version.
+// the audit log, or may do so in future rounds. Masked jobs record only coarse weights.
 func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []string, _ error) {
 	jobs, err := f.Jobs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s, err := f.NodesBelowProtocol(ctx, protocol.WeightShares.Version())
-	if err != nil {
-		return nil, err
-	}
-	coarse := protocol.WeightShares.In(s.Protocol) && s.OlderCount == 0
 	for _, j := range jobs {
 		if j.Epsilon != 0 || j.Round == 0 && j.Release == 0 {
 			continue
 		}
 		last, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: j.Name, Last: 1})
-		if err != nil || len(last.Rounds) > 0 && (!coarse || last.Rounds[0].Masking == nil) {
+		if err != nil || len(last.Rounds) > 0 && last.Rounds[0].Masking == nil {
 			// A job whose status could not be fetched is included too, so that the warning does not
 			// miss it.
 			names = append(names, j.Name)

@@ -4,14 +4,12 @@ package statuscmd
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/present/overview"
-	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -68,13 +66,7 @@ func fetchOverview(
 	ctx context.Context, monitoring choirv1.MonitoringClient, operators choirv1.OperatorsClient,
 ) (o *choirv1.Overview, confirmed bool, err error) {
 	o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
-	switch status.Code(err) {
-	case codes.Unimplemented:
-		return nil, false, usererr.WithHint(errors.New(
-			"the coordinator's version of choir is too old for choir status"),
-			"upgrade the coordinators; until then, use choir cluster status, choir cluster nodes and "+
-				"choir job list")
-	case codes.Unavailable:
+	if status.Code(err) == codes.Unavailable {
 		s, failed := operators.GetStatus(ctx, &choirv1.StatusRequest{Unconfirmed: true})
 		if failed == nil && s.Unconfirmed != "" {
 			return overviewWithoutLeader(s), false, nil

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"choir.example/internal/present/overview"
-	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
@@ -34,15 +33,6 @@ func (refusing) GetStatus(
 	return &choirv1.StatusReply{Cluster: "shop", Unconfirmed: "no leader is known",
 		Replicas: []*choirv1.ReplicaStatus{{Name: "c1", State: "alive"},
 			{Name: "c2", Address: "there", State: overview.Unreachable}}}, nil
-}
-
-func TestAnOlderCoordinator(t *testing.T) {
-	old := refusing{code: codes.Unimplemented}
-	_, _, err := fetchOverview(t.Context(), old, old)
-	if hinted, ok := errors.AsType[*usererr.Hinted](err); !ok ||
-		!strings.Contains(err.Error(), "too old") || !strings.Contains(hinted.Hint, "upgrade") {
-		t.Error(err)
-	}
 }
 
 func TestWithoutALeader(t *testing.T) {

@@ -86,11 +86,6 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return client.Explain(err)
 	}
-	if c.Uses > 1 && reply.Uses != c.Uses {
-		return usererr.WithHint(errors.New("the coordinator runs an older version, which does not "+
-			"support --uses"), "upgrade the coordinators and try again. A token was created, but choir "+
-			"does not print it, so it will expire unused")
-	}
 	tokens := reply.Tokens
 	if len(tokens) == 0 {
 		tokens = []string{reply.Token}

@@ -13,7 +13,6 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/job/tablespec"
 	"choir.example/internal/usererr"
 )
 
@@ -21,7 +20,7 @@ import (
 type invitation struct {
 	Name  string `json:"name"` // name of the invited node
 	Token string `json:"token"`
-	// The first job's keys are at the top level, where earlier versions expect them.
+	// The first job's keys are at the top level.
 	invitedJob
 	MoreJobs []invitedJob `json:"more_jobs,omitempty"`
 }
@@ -33,8 +32,11 @@ type invitedJob struct {
 	Schema  string           `json:"schema"` // contents of the table's schema file
 	Dialect dialects.Dialect `json:"spelling"`
 	Terms   *terms           `json:"terms,omitempty"` // nil in invitations from earlier versions
-	// These keys of Schema are sent separately, because earlier versions would reject the schema.
-	tablespec.Optional
+
+	// Stored invitations up to version 6 have these keys of the schema outside Schema.
+	LogPredictions bool     `json:"log_predictions,omitempty"`
+	ReplaceGroups  bool     `json:"replace_groups,omitempty"`
+	NoneOf         []string `json:"none_of,omitempty"`
 }
 
 func (inv invitation) jobs() []invitedJob {
@@ -47,7 +49,11 @@ func (j invitedJob) table() (*schemas.Schema, error) {
 	if err := yamlfile.Decode("the invitation's schema", []byte(j.Schema), s); err != nil {
 		return nil, err
 	}
-	j.AddTo(s)
+	s.LogPredictions = s.LogPredictions || j.LogPredictions
+	s.ReplaceGroups = s.ReplaceGroups || j.ReplaceGroups
+	if k := schemas.ColumnIndex(s, s.Label); k >= 0 && j.NoneOf != nil {
+		s.Columns[k].NoneOf = j.NoneOf
+	}
 	s.Complete()
 	return s, s.Validate()
 }
@@ -57,17 +63,17 @@ func (j *invitedJob) setTable(table schemas.Schema, devices bool) error {
 	table.LogPredictions = schemas.LogsPredictions(&table) && !devices
 	table.NoCustomers = false
 	table.ReplaceGroups = false // has no effect
-	j.Optional = tablespec.CutOptional(&table)
 	text, err := rowsfile.SchemaText(&table)
 	j.Schema = string(text)
 	return err
 }
 
-// prepareSchema makes j.Schema the file that the node applies. It adds j.Optional, and removes
-// noCustomers, which only a table's owner may declare.
+// prepareSchema makes j.Schema the file that the node applies. It adds the separate keys, and
+// removes noCustomers, which only a table's owner may declare.
 func (j *invitedJob) prepareSchema() error {
 	table, err := j.table()
-	if err != nil || !table.NoCustomers && j.Keys() == nil {
+	hasSeparateKeys := j.LogPredictions || j.ReplaceGroups || j.NoneOf != nil
+	if err != nil || !table.NoCustomers && !hasSeparateKeys {
 		return err
 	}
 	table.NoCustomers = false

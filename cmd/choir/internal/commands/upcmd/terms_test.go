@@ -1,6 +1,7 @@
 package upcmd
 
 import (
+	"encoding/json"
 	"io"
 	"os"
 	"strings"
@@ -81,8 +82,8 @@ func TestTermsDiscloseThePredictionLog(t *testing.T) {
 	for _, devices := range []bool{false, true} {
 		inv := invitationFor(mechanism.Privacy{})
 		err := inv.setTable(*table, devices)
-		if err != nil || strings.Contains(inv.Schema, "logPredictions") {
-			t.Fatalf("earlier versions cannot read %s (%v)", inv.Schema, err)
+		if err != nil {
+			t.Fatal(err)
 		}
 		s, err := inv.statement()
 		for _, text := range []string{"90 days", "anyone", "stored key", "names of", "turn it off"} {
@@ -108,9 +109,6 @@ func TestAnInvitationTurnsOnALogWithoutAKey(t *testing.T) {
 	if err := inv.setTable(*table, false); err != nil {
 		t.Fatal(err)
 	}
-	if inv.LogPredictions || strings.Contains(inv.Schema, "logPredictions") {
-		t.Errorf("version 6 would reject %+v", inv)
-	}
 	if s, err := inv.statement(); err != nil ||
 		!strings.Contains(s.String(), "stored order number") {
 		t.Errorf("%s (%v)", s, err)
@@ -121,7 +119,7 @@ func TestAnInvitationTurnsOnALogWithoutAKey(t *testing.T) {
 	}
 }
 
-func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
+func TestAnInvitationHasTheTablesWholeSchema(t *testing.T) {
 	table, err := invitedJob{Schema: `{name: t, unit: row, label: s, columns: [
 		{name: id, group: true}, {name: gift, kind: boolean},
 		{name: s, oneOf: [lost], noneOf: [paid], pending: [open]}]}`}.table()
@@ -131,11 +129,6 @@ func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
 	var j invitedJob
 	if err := j.setTable(*table, false); err != nil {
 		t.Fatal(err)
-	}
-	for key, want := range map[string]bool{"noneOf": false, "pending": true} {
-		if strings.Contains(j.Schema, key) != want {
-			t.Errorf("wrong about %s: %s", key, j.Schema)
-		}
 	}
 	if err := j.prepareSchema(); err != nil {
 		t.Fatal(err)
@@ -152,7 +145,7 @@ func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
 
 // Earlier releases wrote replaceGroups to invitations and job settings.
 func TestReplaceGroupsStaysInDigestsButIsNotShown(t *testing.T) {
-	j := invitedJob{Optional: tablespec.Optional{ReplaceGroups: true}, Schema: `{name: t, unit: row,
+	j := invitedJob{ReplaceGroups: true, Schema: `{name: t, unit: row,
 		label: s, columns: [{name: id, group: true}, {name: gift, kind: boolean},
 		{name: s, kind: boolean}]}`}
 	table, err := j.table()
@@ -164,6 +157,23 @@ func TestReplaceGroupsStaysInDigestsButIsNotShown(t *testing.T) {
 		t.Errorf("the job's settings give %v, %v", offered, err)
 	}
 	if err := j.prepareSchema(); err != nil || strings.Contains(j.Schema, "replaceGroups") {
+		t.Errorf("the node applies %s, %v", j.Schema, err)
+	}
+}
+
+func TestStoredInvitationsKeepTheirSeparateKeys(t *testing.T) {
+	const stored = `{"log_predictions": true, "none_of": ["paid"], "schema":
+		"{name: t, unit: row, label: s, columns: [{name: id, key: true}, ` +
+		`{name: gift, kind: boolean}, {name: s, oneOf: [lost]}]}"}`
+	var j invitedJob
+	if err := json.Unmarshal([]byte(stored), &j); err != nil {
+		t.Fatal(err)
+	}
+	if err := j.prepareSchema(); err != nil {
+		t.Fatal(err)
+	}
+	got, err := invitedJob{Schema: j.Schema}.table()
+	if err != nil || !got.LogPredictions || len(got.LabelColumn().NoneOf) != 1 {
 		t.Errorf("the node applies %s, %v", j.Schema, err)
 	}
 }
