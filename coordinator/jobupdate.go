@@ -3,6 +3,7 @@ package coordinator
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
@@ -12,6 +13,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
 // update commits new settings for a recurring job. It commits nothing if the job already has these
@@ -28,23 +30,12 @@ func (c *Coordinator) update(
 	name, s := req.Spec.Name, c.replica.State()
 	j := s.Jobs[name]
 	switch {
-	case !protocol.JobUpdates.In(s.Speaks()):
-		return nil, status.Errorf(codes.FailedPrecondition, "%s: this requires protocol version %d, "+
-			"but the coordinators use protocol version %d; upgrade all coordinators", doing,
-			protocol.JobUpdates.Version(), s.Speaks())
 	case j == nil:
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", name)
 	case j.MustSpec().EveryMs == 0:
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: only recurring jobs can be "+
 			"updated; submit a job with a different name, and set model: %s in its job file",
 			doing, name, j.MustSpec().Model)
-	case !protocol.SwitchToMasking.In(s.Speaks()) && !j.Declared().Guarded() &&
-		jobspec.Declare(req.Spec).NeedsSets():
-		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: switching to secure aggregation "+
-			"requires protocol version %d, but the coordinators use protocol version %d; upgrade all "+
-			"coordinators",
-			doing, name,
-			protocol.SwitchToMasking.Version(), s.Speaks())
 	}
 	if err := c.reusePublicSets(ctx, j, req); err != nil {
 		return nil, rpcError(doing, err)
@@ -56,25 +47,34 @@ func (c *Coordinator) update(
 	if err != nil {
 		return nil, err
 	}
-	inheritDefaults(req, j.MustSpec())
+	if req.FitDuration {
+		req.Spec.LongestMs = uint64(rounds.MaxAttemptDuration.Milliseconds())
+	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
 		Backtest: c.backtestOf(req), TableSettings: c.tableSettingsOf(req)}
+	if cmd.Keys, err = c.keysOf(req); err != nil {
+		return nil, err
+	}
 	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
 	}
 	if err := c.completeSubmission(ctx, doing, cmd, req.Spec); err != nil {
 		return nil, err
 	}
-	done := func(s *state.State) bool {
+	keepPendingProtocol(cmd, j)
+	hasSettings := func(s *state.State) bool {
 		j := s.Jobs[name]
 		return j != nil && (j.HasUpdate(cmd) || j.Update == nil && j.HasSettings(cmd)) &&
 			(len(cmd.TableSettings) == 0 || bytes.Equal(currentTableSettings(j), cmd.TableSettings))
 	}
-	repeated := done(s)
+	done := func(s *state.State) bool {
+		return hasSettings(s) && (len(cmd.Keys) == 0 || slices.Equal(s.Jobs[name].LatestKeys(), cmd.Keys))
+	}
+	repeated := hasSettings(s)
 	if req.DryRun {
 		return c.previewUpdate(ctx, s, cmd, routine, repeated)
 	}
-	if !repeated {
+	if !done(s) {
 		err = c.proposer.Commit(ctx,
 			&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}, done)
 	}
@@ -101,24 +101,40 @@ func (c *Coordinator) update(
 	return reply, nil
 }
 
-// inheritDefaults fills in a job update with the settings that the coordinators chose automatically
-// when the job was submitted. Otherwise an update with the unchanged job file would look like a
-// change.
-func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
-	spec := req.Spec
-	if req.FitDuration && (present.LongestMs > 0 || present.DurationMs != spec.DurationMs) {
-		spec.LongestMs = uint64(rounds.MaxAttemptDuration.Milliseconds())
+// keepPendingProtocol makes cmd repeat the job's pending update if the two differ only in protocol
+// versions that every node supports. The update then keeps its approval.
+func keepPendingProtocol(cmd *choirv1.SubmitJob, j *state.Job) {
+	if j.Update == nil {
+		return
 	}
-	if jobspec.IsOutline(present) {
-		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
+	pending := j.Update.MustSpec()
+	if max(pending.Protocol, cmd.Spec.Protocol) > protocol.Floor {
+		return
 	}
-	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
-		// The current job requires the protocol feature ImputationValues, although its settings do
-		// not need it. So the column statistics of its starting model must need it, and the updated
-		// job must keep the current protocol version.
-		!protocol.ImputationValues.In(state.SpecNeeds(present)) {
-		spec.Protocol = max(spec.Protocol, present.Protocol)
+	spec := proto.CloneOf(cmd.Spec)
+	spec.Protocol = pending.Protocol
+	if proto.Equal(spec, pending) {
+		cmd.Spec = spec
 	}
+}
+
+// Limits on the keys of a job file, which has fewer and shorter ones.
+const (
+	maxJobKeys     = 512
+	maxJobKeyBytes = 64
+)
+
+// keysOf returns the keys of the job's file, or nil until all coordinators can store them.
+func (c *Coordinator) keysOf(req *choirv1.SubmitJobRequest) ([]string, error) {
+	tooLong := func(key string) bool { return len(key) > maxJobKeyBytes }
+	if len(req.Keys) > maxJobKeys || slices.ContainsFunc(req.Keys, tooLong) {
+		return nil, status.Errorf(codes.InvalidArgument, "job %s: expected at most %d keys of at most "+
+			"%d bytes", req.Spec.Name, maxJobKeys, maxJobKeyBytes)
+	}
+	if !protocol.JobKeys.In(c.replica.State().Speaks()) {
+		return nil, nil
+	}
+	return req.Keys, nil
 }
 
 // describeCommitted describes a committed job update, which may already have taken effect. `before`
@@ -152,6 +168,7 @@ func (c *Coordinator) addUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
 	out.Spec, out.TableSettings = j.MustSpec(), currentTableSettings(j)
+	out.Keys = j.Keys
 	if j.Update == nil {
 		return
 	}

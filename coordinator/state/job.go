@@ -120,6 +120,8 @@ type Job struct {
 	Backtest baseline.Backtest `json:",omitzero"`
 	// TableSettings holds encoded tablespec.Settings. It is empty in a job from an older client.
 	TableSettings []byte `json:",omitempty"`
+	// Keys lists the keys that the job's file set. It is empty if they are unknown.
+	Keys []string `json:",omitempty"`
 
 	// Shadow is a rounded copy of Model. Nodes train from this copy, because they can update it by
 	// downloading small patches.

@@ -52,6 +52,8 @@ type Update struct {
 	NeedsRegrouping bool `json:",omitempty"`
 	// Backtest replaces Job.Backtest when the update takes effect.
 	Backtest baseline.Backtest `json:",omitzero"`
+	// Keys replaces Job.Keys when the update takes effect.
+	Keys []string `json:",omitempty"`
 }
 
 // UpdateOf returns the job update that a SubmitJob command requests. It sets only the fields
@@ -104,6 +106,14 @@ func (j *Job) HasUpdate(c *choirv1.SubmitJob) bool {
 		slices.Equal(j.Update.Shareable, c.Reads.GetShareable())
 }
 
+// LatestKeys returns the keys of the job's pending update, or those of the job if it has none.
+func (j *Job) LatestKeys() []string {
+	if j.Update != nil {
+		return j.Update.Keys
+	}
+	return j.Keys
+}
+
 // restsAsPlanned reports whether a job is idle until its next regularly scheduled run. It returns
 // false if the job is waiting to retry a run. A run is retried if it failed, or if too few nodes
 // evaluated its model.
@@ -135,7 +145,9 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 		return fmt.Errorf("update job %s: %w: an earlier update has just taken effect; try again",
 			j.Name, ErrState)
 	}
-	if j.Update.Binds() {
+	// A file that spells the pending settings with other keys must not void their approval.
+	sameUpdate := len(c.Keys) > 0 && j.HasUpdate(c)
+	if j.Update.Binds() && !sameUpdate {
 		return fmt.Errorf("update job %s: %w: an officer has approved a pending update that narrows "+
 			"the job's terms; wait for it to take effect, or ask an officer to run choir job approve "+
 			"%[1]s --without-update", j.Name, ErrState)
@@ -143,7 +155,16 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	if len(c.TableSettings) > 0 {
 		j.TableSettings = c.TableSettings
 	}
+	if sameUpdate {
+		u := *j.Update
+		u.Keys = c.Keys
+		j.Update = &u
+		return nil
+	}
 	if j.HasSettings(c) {
+		if len(c.Keys) > 0 {
+			j.Keys = c.Keys
+		}
 		if j.Update != nil {
 			t.record(&audit.UpdateSettled{Job: j.Name, Withdrawn: true, Spec: sha256.Sum256(j.Spec)})
 		}
@@ -151,6 +172,9 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 		return nil
 	}
 	u := UpdateOf(c)
+	if u.Keys = c.Keys; len(u.Keys) == 0 {
+		u.Keys = j.LatestKeys()
+	}
 	next := &Job{Name: j.Name, Spec: u.Spec, parsed: parsed}
 	was, terms := t.termsOf(j.Name), next.termsFor(c)
 	if err := j.checkUpdate(was, terms); err != nil {
@@ -374,6 +398,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	}
 	j.parsed, j.Terms, j.Renews, j.Update = parseSpec(spec), u.Terms, u.Renews, nil
 	j.Backtest, j.Shareable = u.Backtest, u.Shareable
+	j.Keys = u.Keys
 	if spec.KeepModels != was.KeepModels {
 		j.Keep = t.modelsToKeep(spec)
 	}

@@ -352,6 +352,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Reason.code":        protocol.ReasonCodes,
 	"choir.v1.Reason.args":        protocol.ReasonCodes,
 	"choir.v1.Reason.text":        protocol.ReasonCodes,
+
+	"choir.v1.SubmitJob.keys": protocol.JobKeys,
 }
 
 // Needs returns the oldest protocol version that supports all fields of a command. The command must

@@ -68,6 +68,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 		PrivateOnly: protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(c.Spec), parsed: parsed,
 		Backtest: baseline.BacktestOf(c.Backtest), TableSettings: c.TableSettings, Routine: routine,
+		Keys: c.Keys,
 	}
 	t.indexJob(t.Jobs[c.Spec.Name], scopeOf(c, d))
 	if d.Query {

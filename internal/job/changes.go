@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -64,8 +65,14 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	now, err := FromSpec(to)
 	SetExactHistograms(&was.Settings)
 	SetExactHistograms(&now.Settings)
+	// Every node supports the floor, so lower versions mean the same.
+	was.Protocol = max(was.Protocol, protocol.Floor)
+	now.Protocol = max(now.Protocol, protocol.Floor)
 	var all changeList
 	all.compare("", reflect.ValueOf(was), reflect.ValueOf(now))
+	if was.BoundsCounts() && !was.BoundedCounts && now.BoundedCounts {
+		all.add("protocol", "each device's counts are now bounded")
+	}
 	return all, err
 }
 

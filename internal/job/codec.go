@@ -33,22 +33,21 @@ func SetExactHistograms(s *fedavg.Settings) {
 	}
 }
 
-// IsPrivateAndMasked reports whether a job uses both differential privacy and secure aggregation.
+// isPrivateAndMasked reports whether a job uses both differential privacy and secure aggregation.
 // By default, such a job does not use adaptive quantisation (the adaptive codec), which can make a
 // round's sum overflow. A round that overflows produces no model, but still spends privacy budget.
-func IsPrivateAndMasked(s *fedavg.Settings) bool {
+func isPrivateAndMasked(s *fedavg.Settings) bool {
 	return s.Privacy.Protects() && mechanism.MasksOf(s.Privacy).On
 }
 
 // defaultsToCodec reports whether the job should use adaptive quantisation (the adaptive codec) by
-// default. d.Rounds must already be set. The `had` argument is true if an earlier version of the
-// job used the codec. The job then keeps the codec, even if this saves no network traffic.
-func (d *Description) defaultsToCodec(had bool) bool {
+// default. d.Rounds must already be set.
+func (d *Description) defaultsToCodec() bool {
 	// The adaptive codec saves no traffic in a masked job with only one round. It cannot shrink the
 	// uploads, because a run's first masked updates are always sent at full precision. It cannot
 	// shrink the downloads either, because a model that consists of counts is always downloaded in
 	// full.
 	single := d.Rounds == 1 && (d.Every == 0 || d.FamilyPart().Rounds == 1)
 	saves := d.Rounds > 0 && !(single && mechanism.MasksOf(d.Privacy).On)
-	return (saves || had) && !IsPrivateAndMasked(&d.Settings) && !mechanism.Central(d.Privacy)
+	return saves && !isPrivateAndMasked(&d.Settings) && !mechanism.Central(d.Privacy)
 }

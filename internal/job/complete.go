@@ -23,18 +23,10 @@ type Basis struct {
 	// Lines maps each key in the job file to its line number. It shows which keys the file sets, so
 	// that an explicit 0 is not replaced by a default. It may be nil.
 	Lines map[string]int
-	// LegacyDefaults selects the defaults of protocol version 2, which older nodes support.
-	LegacyDefaults bool
-	// SharedOnly selects the defaults that applied before protocol version 4. Personal models and
-	// the gate_answers setting are then off, unless the job file turns them on.
-	SharedOnly bool
 	// Codec, if true, makes the job compress its updates with adaptive quantisation by default,
 	// where that is suitable. It has no effect if the job sets its own compression. Experiments
 	// leave it false.
 	Codec bool
-	// HadCodec is true if this job is a new version of an existing job that uses adaptive
-	// quantisation (the adaptive codec).
-	HadCodec bool
 	// Coarse, if true, makes compression.histograms default to "coarse", which gives smaller
 	// updates. It applies only to tree models that use adaptive quantisation. Experiments leave it
 	// false.
@@ -44,8 +36,6 @@ type Basis struct {
 	// Sequences, if true, keeps the basket recommender from being the default. Experiments set it,
 	// because their nodes hold feature vectors rather than purchase logs.
 	Sequences bool
-	// UnboundedCounts, if true, leaves the counts of devices unbounded, as before protocol version 6.
-	UnboundedCounts bool
 }
 
 func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
@@ -71,7 +61,7 @@ func (d Description) Complete(b Basis) Description {
 	if maxN := d.FamilyPart().Rounds; maxN > 0 {
 		d.Rounds = min(d.Rounds, maxN)
 	}
-	if b.Codec && !keepsCompression && d.defaultsToCodec(b.HadCodec) {
+	if b.Codec && !keepsCompression && d.defaultsToCodec() {
 		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive,
 			Histograms: d.Compression.Histograms}
 	}
@@ -83,10 +73,9 @@ func (d Description) Complete(b Basis) Description {
 	}
 	d.completeCentral(b)
 	d.completeDeviceRounds(b)
-	d.BoundedCounts = !b.UnboundedCounts && d.BoundsCounts()
+	d.BoundedCounts = d.BoundsCounts()
 	d.completeCohort(b)
-	if d.GateAnswers == nil && b.Schema != nil && !b.LegacyDefaults && !b.SharedOnly &&
-		d.Publish != jobspec.PublishNone {
+	if d.GateAnswers == nil && b.Schema != nil && d.Publish != jobspec.PublishNone {
 		d.GateAnswers = new(true)
 	}
 	return d
@@ -110,8 +99,8 @@ func isUnspecified(a model.Architecture) bool {
 // completeSettings fills in the algorithm settings and returns a suitable training length for them.
 func (d *Description) completeSettings(b Basis) trainingLength {
 	l := trainingLength{rounds: DefaultRounds(d.Privacy)}
-	current := b.Schema != nil && !b.LegacyDefaults
-	bySchema := current && d.HasDefaultSettings() && (b.Start != nil || d.Architecture.Frozen == nil)
+	bySchema := b.Schema != nil && d.HasDefaultSettings() &&
+		(b.Start != nil || d.Architecture.Frozen == nil)
 	if bySchema {
 		l = lengthFor(b.Schema, d.Privacy)
 	}
@@ -119,7 +108,7 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 	if schemas.HasTextLabel(b.Schema) {
 		return d.completeForTexts()
 	}
-	if current && b.Start != nil && isImported(b.Start) {
+	if b.Schema != nil && b.Start != nil && isImported(b.Start) {
 		d.Settings = fineTuningSettings(b.Schema, d.Settings)
 		return l
 	}
@@ -136,7 +125,7 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 		s := settingsFor(b.Schema, d.Settings)
 		d.Local, d.Strategy, d.Compression, d.Privacy = s.Local, s.Strategy, s.Compression, s.Privacy
 	}
-	if current && defaultOptimiser {
+	if b.Schema != nil && defaultOptimiser {
 		d.useDeviceOptimiser(b.Schema)
 	}
 	d.Local.RoundDecay = decay

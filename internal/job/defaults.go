@@ -14,8 +14,7 @@ import (
 
 // settingsFor chooses defaults for a job that omits the `architecture`, `local` and `strategy`
 // settings. It keeps everything that the job does set, such as privacy, quantiles or a robust
-// aggregation rule, and chooses compatible values for the rest. The result may require the newest
-// protocol version.
+// aggregation rule, and chooses compatible values for the rest.
 //
 // s may still have an architecture, inherited from the release that the job starts from. That
 // architecture is used only to choose the optimiser.

@@ -129,8 +129,7 @@ type Description struct {
 	GatePruned  float64         `yaml:"gate_pruned"`  // like gate_int8, for pruned-int8
 	GateStudent float64         `yaml:"gate_student"` // like gate_int8, for student variants
 	// whether the quality gates also check a variant's cross entropy, and how much its predictions
-	// differ from the float32 model's; see docs/reference/gates.md. Default: true for a new job; an
-	// updated job keeps its current setting
+	// differ from the float32 model's; see docs/reference/gates.md. Default: true
 	GateAnswers *bool `yaml:"gate_answers"`
 	// architecture of the student, a smaller network that is distilled from the model. The student
 	// is trained on synthetic rows, but needs public rows if its inputs are texts, histories or
@@ -148,8 +147,8 @@ type Description struct {
 	// uses local.learning_rate
 	StudentRate float64 `yaml:"student_rate"`
 
-	// minimum protocol version that a node must support; 0 means any. A nonzero value also selects
-	// that version's default settings, even if some nodes are older
+	// minimum protocol version that a node must support; older nodes get neither the job's tasks nor
+	// its releases. The job states at least 6, or more if its settings need it
 	Protocol uint32 `yaml:"protocol"`
 	// if goal is not set: percentage of the active nodes that must be online for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`

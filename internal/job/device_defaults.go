@@ -47,7 +47,7 @@ func (d *Description) useDeviceOptimiser(schema *schemas.Schema) {
 // optimiser. The adaptive codec slows its training, and saves little because a device downloads the
 // whole model anyway. Call it before the optimiser is filled in.
 func (d *Description) avoidsCodec(b Basis) bool {
-	return d.ForDevices() && !d.Privacy.Protects() && !b.HadCodec && d.hasDefaultOptimiser() &&
+	return d.ForDevices() && !d.Privacy.Protects() && d.hasDefaultOptimiser() &&
 		b.Schema != nil && b.Schema.LabelColumn().Kind == schemas.ID &&
 		d.FamilyPart().Has(capability.Gradients)
 }

@@ -7,7 +7,6 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 )
 
@@ -32,8 +31,7 @@ func (d *Description) BoundsCounts() bool {
 	f := d.FamilyPart()
 	counts := f.Recounts ||
 		f.Has(capability.Learning|capability.Native) && !f.Has(capability.Gradients)
-	return counts && d.ForDevices() && !d.Privacy.Protects() &&
-		(d.Protocol == 0 || protocol.BoundedCounts.In(d.Protocol))
+	return counts && d.ForDevices() && !d.Privacy.Protects()
 }
 
 // completeDeviceRounds fills in how many devices a round takes, and how long it waits for them.

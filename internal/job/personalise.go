@@ -26,7 +26,7 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 	imported := d.Start != "" && (b.Start == nil || isImported(b.Start) ||
 		b.Start.Architecture.IsExternal() || b.hasKey("rounds") && d.Rounds == 0)
 	return unnamed.HasDefaultSettings() && personal.SupportsSchema(b.Schema) && !imported &&
-		!b.LegacyDefaults && !b.SharedOnly && !d.Privacy.Protects() && d.Publish != jobspec.PublishNone
+		!d.Privacy.Protects() && d.Publish != jobspec.PublishNone
 }
 
 // checkPersonalise rejects the setting "personalise: true" if nodes would not create personal

@@ -77,7 +77,9 @@ func TestIntakeRejectsUnboundedCountsOfDevices(t *testing.T) {
 		d.Name, d.Model, d.Population, d.Privacy.Updates = "j", "j", "devices", "plain"
 		d.Recommend, d.Architecture.Name = c.recommend, c.architecture
 		update := func(unbounded bool, rows int, streamed bool) (*fedavg.Update, fedavg.Shape) {
-			spec, err := d.Complete(job.Basis{Schema: c.schema, UnboundedCounts: unbounded}).Spec(c.schema)
+			complete := d.Complete(job.Basis{Schema: c.schema})
+			complete.BoundedCounts = complete.BoundedCounts && !unbounded
+			spec, err := complete.Spec(c.schema)
 			must(err)
 			a, err := jobspec.Algorithm(spec)
 			must(err)

@@ -10175,7 +10175,10 @@ type SubmitJobRequest struct {
 	DryRun bool `protobuf:"varint,210,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// In a job update it applies at once; if it is absent, the job keeps its routine. Coordinators
 	// before protocol 6 ignore this field, so check the protocol first.
-	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
+	Routine *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
+	// The keys that the job file sets, such as "local.epochs". They are stored from protocol 7, so that
+	// a job update can tell which keys were removed. In a job update, an empty list keeps the stored one.
+	Keys          []string `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10283,6 +10286,13 @@ func (x *SubmitJobRequest) GetDryRun() bool {
 func (x *SubmitJobRequest) GetRoutine() *JobRoutine {
 	if x != nil {
 		return x.Routine
+	}
+	return nil
+}
+
+func (x *SubmitJobRequest) GetKeys() []string {
+	if x != nil {
+		return x.Keys
 	}
 	return nil
 }
@@ -10622,6 +10632,7 @@ type JobStatus struct {
 	ReleaseRecalled bool              `protobuf:"varint,86,opt,name=release_recalled,json=releaseRecalled,proto3" json:"release_recalled,omitempty"` // true if the job's release has been recalled
 	Spec            *JobSpec          `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                               // set only by GetJob, for a recurring job
 	TableSettings   []byte            `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"`       // set only by GetJob; see SubmitJobRequest.table_settings
+	Keys            []string          `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`                                              // of spec; set only by GetJob; see SubmitJobRequest.keys
 	PendingSpec     *JobSpec          `protobuf:"bytes,201,opt,name=pending_spec,json=pendingSpec,proto3" json:"pending_spec,omitempty"`             // set only by GetJob; the specification in the pending job update
 	Update          *JobUpdate        `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending job update; set only by GetJob, for a recurring job
 	Personalise     bool              `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // see JobSpec.personalise; not set in a list of jobs
@@ -10907,6 +10918,13 @@ func (x *JobStatus) GetSpec() *JobSpec {
 func (x *JobStatus) GetTableSettings() []byte {
 	if x != nil {
 		return x.TableSettings
+	}
+	return nil
+}
+
+func (x *JobStatus) GetKeys() []string {
+	if x != nil {
+		return x.Keys
 	}
 	return nil
 }
@@ -14687,6 +14705,7 @@ type SubmitJob struct {
 	Backtest      *Backtest   `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`                                // see SubmitJobRequest.backtest
 	TableSettings []byte      `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"` // see SubmitJobRequest.table_settings
 	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`                                  // not with update
+	Keys          []string    `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`                                        // see SubmitJobRequest.keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14808,6 +14827,13 @@ func (x *SubmitJob) GetTableSettings() []byte {
 func (x *SubmitJob) GetRoutine() *JobRoutine {
 	if x != nil {
 		return x.Routine
+	}
+	return nil
+}
+
+func (x *SubmitJob) GetKeys() []string {
+	if x != nil {
+		return x.Keys
 	}
 	return nil
 }
@@ -21999,7 +22025,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa6\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xbb\x03\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -22013,7 +22039,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x18\n" +
 	"\adry_run\x18\xd2\x01 \x01(\bR\x06dryRun\x12/\n" +
-	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\"m\n" +
+	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
+	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\"m\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -22034,7 +22061,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
 	"\achanges\x18\x04 \x01(\bR\achanges\x12\x13\n" +
-	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xd9\f\n" +
+	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xee\f\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -22078,7 +22105,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\x12)\n" +
 	"\x10release_recalled\x18V \x01(\bR\x0freleaseRecalled\x12%\n" +
 	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12&\n" +
-	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x125\n" +
+	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x13\n" +
+	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x125\n" +
 	"\fpending_spec\x18\xc9\x01 \x01(\v2\x11.choir.v1.JobSpecR\vpendingSpec\x12+\n" +
 	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12D\n" +
@@ -22422,7 +22450,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"(\n" +
 	"\rExpireDevices\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xc8\x03\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xdd\x03\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -22436,7 +22464,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05terms\x18S \x01(\fR\x05terms\x12/\n" +
 	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12/\n" +
-	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\"^\n" +
+	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
+	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\"^\n" +
 	"\n" +
 	"JobRoutine\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\tR\x02at\x12#\n" +

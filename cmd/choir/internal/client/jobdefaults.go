@@ -17,6 +17,12 @@ func (f *Federation) NodesBelowProtocol(
 	return f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true, OlderThan: version})
 }
 
+// CountNodes returns the number of enrolled nodes.
+func (f *Federation) CountNodes(ctx context.Context) (uint32, error) {
+	reply, err := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{})
+	return reply.GetNodes(), err
+}
+
 // ReleaseWithSettings fetches a release, including the settings with which its model was trained.
 // It returns nil if there is no such release.
 func (f *Federation) ReleaseWithSettings(

@@ -1,43 +1,22 @@
 package jobfile
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
 
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// negotiateAdapter drops the description of an adapter if the federation is too old to read it, or
-// if the job starts from a release that has none.
-func (s *Submission) negotiateAdapter(ctx context.Context, to Federation, stderr io.Writer) error {
-	if !jobspec.DescribesAdapter(s.file.Architecture) {
+// inheritAdapter drops the description of an adapter if the job's starting release has none.
+func (s *Submission) inheritAdapter(start *choirv1.Release, stderr io.Writer) error {
+	if !jobspec.DescribesAdapter(s.file.Architecture) || !lacksAdapter(start.Algorithm) {
 		return nil
 	}
-	if s.Spec.Start != nil {
-		rel, err := to.ReleaseWithSettings(ctx, s.Spec.Start)
-		if err != nil {
-			return err
-		}
-		if lacksAdapter(rel.GetAlgorithm()) {
-			return s.withoutAdapter(stderr, "the job's starting release has none; check that it was "+
-				"trained with the same configuration and base, or remove the start key")
-		}
-	}
-	// A job with a text label cannot run on an older federation in any case.
-	if s.schema != nil && s.schema.LabelColumn().Kind == schemas.Text {
-		return nil
-	}
-	why, err := s.outdatedReason(ctx, to, protocol.LanguageModels)
-	if why == "" || err != nil {
-		return err
-	}
-	return s.withoutAdapter(stderr, why)
+	return s.withoutAdapter(stderr, "the job's starting release has none; check that it was "+
+		"trained with the same configuration and base, or remove the start key")
 }
 
 // keepAdapter drops the description of an adapter if the job to update has none. An update never

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/adapterfile"
 	"choir.example/model"
 )
@@ -18,7 +17,7 @@ func readAdapterJob(t *testing.T, alpha int, keys string) (*Submission, error) {
 		adapterfile.Write(t, alpha), keys)), Overrides{}, io.Discard)
 }
 
-// A job with the description of an adapter needs protocol 6. Where it cannot have the description,
+// Where a job cannot have an adapter's description,
 // it is the same job as one from a file without it.
 func TestWhenAJobDescribesItsAdapter(t *testing.T) {
 	plain, err := readAdapterJob(t, 0, "}")
@@ -33,17 +32,14 @@ func TestWhenAJobDescribesItsAdapter(t *testing.T) {
 		to   federation
 		note string
 	}{
-		{"}", federation{protocol: 6}, ""},
-		{"}\nstart: j", federation{protocol: 6, release: with}, ""},
-		{"}\nstart: j", federation{protocol: 6, release: without}, "the job's starting release"},
-		{"}", federation{protocol: 5}, "the coordinators use protocol version 5"},
-		{"}", federation{protocol: 6, older: 1}, "these nodes were last seen"},
-		{"}\nprotocol: 5", federation{protocol: 6}, "the job file sets protocol: 5"},
+		{"}", current, ""},
+		{"}\nstart: j", federation{release: with}, ""},
+		{"}\nstart: j", federation{release: without}, "the job's starting release"},
 	} {
 		var stderr strings.Builder
 		s, err := readAdapterJob(t, 8, c.keys)
 		if err == nil {
-			err = s.Negotiate(t.Context(), c.to, &stderr)
+			err = s.inheritRelease(t.Context(), c.to, &stderr)
 		}
 		if err != nil {
 			t.Fatalf("%q: %v", c.keys, err)
@@ -53,9 +49,8 @@ func TestWhenAJobDescribesItsAdapter(t *testing.T) {
 			want = described.Model
 		}
 		if strings.Contains(stderr.String(), "configuration and base because "+c.note) == kept ||
-			protocol.LanguageModels.In(jobspec.AdapterNeeds(s.Spec)) != kept ||
-			c.to.release == nil && (protocol.LanguageModels.In(s.Spec.Protocol) != kept ||
-				!bytes.Equal(s.Model, want)) {
+			strings.Contains(string(s.Spec.Algorithm), with.Architecture.Layers[0].Name) != kept ||
+			c.to.release == nil && !bytes.Equal(s.Model, want) {
 			t.Errorf("%q to %+v: protocol %d; %s", c.keys, c.to, s.Spec.Protocol, &stderr)
 		}
 	}
@@ -66,7 +61,7 @@ func TestWhenAJobDescribesItsAdapter(t *testing.T) {
 	}
 
 	var stderr strings.Builder
-	err = described.NegotiateUpdate(t.Context(), federation{protocol: 6}, plain.Spec, &stderr)
+	err = described.resolveUpdate(t.Context(), current, statusOf(plain), &stderr)
 	if err != nil || !bytes.Equal(described.Spec.Algorithm, plain.Spec.Algorithm) ||
 		!strings.Contains(stderr.String(), "submitted without it") {
 		t.Errorf("update of a job without a description: %v; %s", err, &stderr)

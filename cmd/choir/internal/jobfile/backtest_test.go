@@ -1,14 +1,12 @@
 package jobfile
 
 import (
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -42,18 +40,6 @@ func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
 		}
 		if !proto.Equal(with.Backtest, want) || !proto.Equal(with.Spec, without.Spec) {
 			t.Errorf("%q: backtest %v, or another specification", keys, with.Backtest)
-		}
-	}
-	for speaks, want := range map[uint32]bool{protocol.V5: false, protocol.V6: true} {
-		submitted, _ := read(backtest)
-		updated, _ := read(backtest)
-		to := federation{protocol: speaks}
-		err := errors.Join(submitted.Negotiate(t.Context(), to, io.Discard),
-			updated.NegotiateUpdate(t.Context(), to, submitted.Spec, io.Discard))
-		for _, b := range []*choirv1.Backtest{submitted.Backtest, updated.Backtest} {
-			if err != nil || b.Rows != 812 || (b.Verdict != "") != want || (b.AveragePrecision > 0) != want {
-				t.Errorf("protocol %d: %v, %v", speaks, b, err)
-			}
 		}
 	}
 	for good, bad := range map[string]string{"auc": "A B", "0.861": ".nan", "812": "0",

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/job/tablespec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/protocol"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -45,7 +46,7 @@ func (s *Submission) listExclusions(
 			continue
 		case !node.May(s.Spec):
 			why = "the node's labels do not match the where setting"
-		case n.Protocol >= max(present.Spec.Protocol, 1) && n.Protocol < s.Spec.Protocol:
+		case n.Protocol >= max(present.Spec.Protocol, protocol.Floor) && n.Protocol < s.Spec.Protocol:
 			why = "the node runs an older version of choir; upgrade it"
 		case misfit != "" && !slices.Contains(s.LocalNodes, n.Name):
 			why = "unless the table was already changed, " + misfit +

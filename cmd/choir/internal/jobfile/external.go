@@ -1,7 +1,6 @@
 package jobfile
 
 import (
-	"context"
 	"fmt"
 	"io"
 
@@ -9,9 +8,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // readExternal reads the model file of an external architecture, and replaces j.Architecture with
@@ -63,39 +60,4 @@ func (s *source) decideImport(
 		return
 	}
 	s.imported = true
-	if j.Protocol > 0 && !protocol.ImportedModels.In(j.Protocol) {
-		s.withoutImport(stderr, fmt.Sprintf("the job file sets protocol: %d; remove that key",
-			j.Protocol))
-	}
-}
-
-// withoutImport disables the variants of an external model and prints a note. `why` is the part of
-// the note that gives the reason and the fix.
-func (s *source) withoutImport(stderr io.Writer, why string) {
-	s.imported = false
-	fmt.Fprintf(stderr, "%s: releases will have no int8 or student variants because %s\n", s.path, why)
-}
-
-// negotiateImport disables the variants of an external model if the federation is too old to
-// support them, or if the starting release has no variants.
-func (s *Submission) negotiateImport(
-	ctx context.Context, to Federation, stderr io.Writer,
-) (err error) {
-	if !s.imported {
-		return nil
-	}
-	why, err := s.outdatedReason(ctx, to, protocol.ImportedModels)
-	if why == "" && err == nil && s.Spec.Start != nil {
-		var rel *choirv1.Release
-		if rel, err = to.ReleaseWithSettings(ctx, s.Spec.Start); len(rel.GetVariants()) == 1 {
-			why = "the job's starting release has no such variants; to get them, remove the start key " +
-				"from the job file"
-		}
-	}
-	if why == "" || err != nil {
-		return err
-	}
-	s.withoutImport(stderr, why)
-	s.Spec, err = s.resolve()
-	return err
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/fedavg"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -45,19 +45,19 @@ choir.serve({"a": [1], "n.running_mean": [0, 0], "n.running_var": [1, 1], "w": [
 			if (err != nil) != refused || refused && !strings.Contains(err.Error(), c.refused) {
 				t.Errorf("case %d with personal %v: %v", i, personal, err)
 			}
-			want, needs := []model.Range(nil), uint32(protocol.V2)
+			var want []model.Range
 			if c.apart && personal == nil {
-				want, needs = []model.Range{{From: 1, To: 5}, {From: 6, To: 7}}, protocol.V3
+				want = []model.Range{{From: 1, To: 5}, {From: 6, To: 7}}
 			}
-			if got := jobspec.Needs(&j.Settings); !slices.Equal(j.Running, want) || got != needs {
-				t.Errorf("case %d with personal %v: %v in protocol %d", i, personal, j.Running, got)
+			if !slices.Equal(j.Running, want) {
+				t.Errorf("case %d with personal %v: %v", i, personal, j.Running)
 			}
 		}
 	}
 }
 
-// An external job gets variants unless something prevents it, such as older members or frozen
-// tensors. In that case a note gives the reason.
+// An external job gets variants unless something prevents it, such as frozen tensors.
+// In that case a note gives the reason.
 func TestWhenAnExternalJobHasVariants(t *testing.T) {
 	start, err := filepath.Abs("../../../../model/testdata/trainer/line.safetensors")
 	schema, again := filepath.Abs("../../testdata/onnx/bought.yaml")
@@ -69,13 +69,11 @@ func TestWhenAnExternalJobHasVariants(t *testing.T) {
 		to   federation
 		note string
 	}{
-		{"}", federation{protocol: 3}, ""},
-		{"}\nstart: j", federation{protocol: 3, variants: 4}, ""},
-		{"}\nstart: j", federation{protocol: 3, variants: 1}, "starting release has no such variants"},
-		{"}", federation{protocol: 2}, "upgrade all coordinators"},
-		{"}", federation{protocol: 3, older: 1}, "upgrade or revoke them"},
-		{"}\nprotocol: 2", federation{protocol: 3}, "the job file sets protocol: 2"},
-		{", frozen: [fc.bias]}", federation{protocol: 3}, "frozen tensors"},
+		{"}", current, ""},
+		{"}\nstart: j", federation{release: &fedavg.Settings{}, variants: 4}, ""},
+		{"}\nstart: j", federation{release: &fedavg.Settings{}, variants: 1},
+			"starting release has no such variants"},
+		{", frozen: [fc.bias]}", current, "frozen tensors"},
 	} {
 		path := filepath.Join(t.TempDir(), "job.yaml")
 		text := fmt.Sprintf("name: j\nschema: %q\narchitecture: {name: external, model: %q%s\n",
@@ -86,17 +84,17 @@ func TestWhenAnExternalJobHasVariants(t *testing.T) {
 		var stderr strings.Builder
 		s, err := Read(path, Overrides{}, &stderr)
 		if err == nil {
-			err = s.Negotiate(t.Context(), c.to, &stderr)
+			err = s.inheritRelease(t.Context(), c.to, &stderr)
 		}
 		if err != nil {
 			t.Fatalf("%q: %v", c.keys, err)
 		}
-		notes := strings.Replace(stderr.String(), fmt.Sprintf(labelMetricOnlyNote, c.to.protocol), "", 1)
-		variants, needs := 4, uint32(protocol.V3)
+		notes := stderr.String()
+		variants := 4
 		if c.note != "" {
-			variants, needs = 1, protocol.V2
+			variants = 1
 		}
-		if got := jobspec.Variants(s.Spec); len(got) != variants || s.Spec.Protocol != needs ||
+		if got := jobspec.Variants(s.Spec); len(got) != variants ||
 			!strings.Contains(notes, c.note) || (notes == "") != (c.note == "") {
 			t.Errorf("%q to %+v: %v in protocol %d; %s", c.keys, c.to, got, s.Spec.Protocol, &stderr)
 		}

@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"choir.example/internal/job"
-	"choir.example/internal/protocol"
-	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -24,14 +22,13 @@ func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 		boosted + "compression: {codec: adaptive}": {true, true},
 		boosted + coarseHistograms:                 {true, true},
 		boosted + exactHistograms:                  {false, true},
-		boosted + "protocol: 3":                    {false, true},
 		boosted + noCodec:                          {false, false},
 		logistic:                                   {false, true},
 	} {
-		s, settings, _ := submitted(t, keys+"\n", federation{protocol: protocol.V5})
-		if isCoarse(s.Spec) != want.coarse || job.HasCodec(settings) != want.codec ||
-			(s.Spec.Protocol == protocol.V4) != want.coarse {
-			t.Errorf("%q: %+v in protocol %d", keys, settings.Compression, s.Spec.Protocol)
+		_, settings, _ := submitted(t, keys+"\n", current)
+		coarse := settings.Compression.Histograms == "coarse"
+		if coarse != want.coarse || job.HasCodec(settings) != want.codec {
+			t.Errorf("%q: %+v", keys, settings.Compression)
 		}
 	}
 	for keys, want := range map[string]string{
@@ -40,46 +37,6 @@ func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 		_, err := Read(jobFile(t, keys), Overrides{}, io.Discard)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v, want %q", keys, err, want)
-		}
-	}
-}
-
-func TestCoarseHistogramsKeepOlderMembersOutOnlyByName(t *testing.T) {
-	to := federation{protocol: protocol.V3}
-	s, _, note := submitted(t, trees, to)
-	if s.Spec.Protocol != protocol.V3 || !strings.Contains(note, "will use exact histograms") {
-		t.Errorf("%s in protocol %d: %s", s.Spec.Algorithm, s.Spec.Protocol, note)
-	}
-	s, _, note = submitted(t, boosted+coarseHistograms, to)
-	if !isCoarse(s.Spec) || !strings.Contains(note, "older versions of choir cannot participate") {
-		t.Errorf("%s: %s", s.Spec.Algorithm, note)
-	}
-}
-
-func TestAnUpdateKeepsTheHistograms(t *testing.T) {
-	for _, c := range []struct {
-		before, after string
-		changes       bool
-	}{
-		{"", "", false},
-		{exactHistograms, "", false},
-		{exactHistograms, "compression: {codec: adaptive}\n", false},
-		{"compression: {codec: none, histograms: coarse}\n", "", false},
-		{exactHistograms, coarseHistograms, true},
-		{"", exactHistograms, true},
-		{"", noCodec, true},
-	} {
-		present, _, _ := submitted(t, boosted+c.before, current)
-		s, err := Read(jobFile(t, boosted+c.after), Overrides{}, io.Discard)
-		if err == nil {
-			err = s.NegotiateUpdate(t.Context(), current, present.Spec, io.Discard)
-		}
-		if err != nil {
-			t.Fatalf("%+v: %v", c, err)
-		}
-		if (isCoarse(s.Spec) != isCoarse(present.Spec)) != c.changes ||
-			proto.Equal(s.Spec, present.Spec) == c.changes {
-			t.Errorf("%+v: from %s to %s", c, present.Spec.Algorithm, s.Spec.Algorithm)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Package jobfile reads job files, and the schema, model and data files that they refer to, for the
-// commands that submit jobs. It adapts a job's defaults to the protocol versions of a federation,
-// and produces notes and warnings for the operator.
+// commands that submit jobs. It decides which settings a job update keeps, and produces notes and
+// warnings for the operator.
 //
 // Read returns a Submission, and Submission.Submit sends it to the coordinators. Pushed builds the
 // job for choir model push. Package job defines the keys of a job file and their defaults.
@@ -83,7 +83,6 @@ type Submission struct {
 	Excluded   []Exclusion // the nodes that a job update would exclude; set by SendUpdate
 
 	source
-	zoneOmitted bool // true if the schema's time zone was removed to support older choir versions
 }
 
 // source holds a job file as the user wrote it, and the inputs for resolving its defaults.
@@ -98,27 +97,13 @@ type source struct {
 	// imported is true if choir can run the external model natively. The job's releases then have
 	// variants.
 	imported bool
-	// codecMayBeDefault is true if updates may be compressed with the adaptive codec by default,
-	// even though the job file does not ask for it.
-	codecMayBeDefault bool
-	// coarseMayBeDefault is true if a tree model may use smaller, less detailed (coarse) histograms
-	// by default, even though the job file does not ask for them.
-	coarseMayBeDefault bool
-	// omitsTails is true if trees get no tail thresholds unless the job file asks for them.
-	omitsTails bool
-	// hadCodec is true if the file updates an existing job that already uses the adaptive codec.
-	hadCodec bool
-	// unboundedCounts is true if the coordinators, or the job that the file updates, predate the
-	// bound on each device's counts.
-	unboundedCounts bool
+	// experiment is true for an experiment file, whose updates are not compressed by default.
+	experiment bool
 }
 
 // Read reads a job file or an experiment file, and the files that it refers to. Paths in the job
 // file are relative to its directory. Paths in the `given` argument override those in the job file.
 // Read prints notes to stderr.
-//
-// The job's default settings assume that the federation runs the current version of choir. Call
-// Negotiate to adapt them to a federation with older versions.
 func Read(path string, given Overrides, stderr io.Writer) (*Submission, error) {
 	return ReadContext(context.Background(), path, given, stderr)
 }
@@ -160,8 +145,7 @@ func ReadContext(
 	if j.At != "" && lines["every"] == 0 {
 		j.Every = 24 * time.Hour
 	}
-	from := source{path: path, lines: lines, codecMayBeDefault: key == "",
-		coarseMayBeDefault: key == ""}
+	from := source{path: path, lines: lines, experiment: key != ""}
 	s, err := newSubmission(ctx, &j, from, stderr)
 	if key != "" {
 		err = withExperimentKeys(err)
@@ -201,7 +185,14 @@ func newSubmission(
 	if s.Model, err = s.readExternal(j, stderr); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
+	if j.ForDevices() && s.schema != nil && s.schema.SplitBy != "" {
+		fmt.Fprintln(stderr, "choir: the job omits splitBy, because devices split their rows at "+
+			"random; its validation metrics and intervals may be too optimistic")
+		s.schema = new(*s.schema)
+		s.schema.SplitBy = ""
+	}
 	s.file = *j
+	s.Keys = s.keys()
 	if s.Spec, err = s.resolve(); err != nil {
 		return nil, err
 	}

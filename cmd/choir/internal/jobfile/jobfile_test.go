@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
-	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 )
 
@@ -133,40 +132,6 @@ func TestPublicSetWithWarnings(t *testing.T) {
 	if !errors.As(err, &told) || told.Hint != "use read.numbers: 1249,5" ||
 		!strings.Contains(err.Error(), `job.yaml:3: validation: `) {
 		t.Errorf("%v", err)
-	}
-}
-
-// A job requires nodes whose version can read its schema.
-func TestJobNeedsNodesThatReadItsSchema(t *testing.T) {
-	const schema = "name: toy\nunit: row\nlabel: y\ncolumns:\n  - {name: at, kind: time}\n  - {name: x, kind: numeric, max: 1}\n  - {name: y, kind: boolean}\n"
-	for text, want := range map[string]uint32{schema: 0,
-		schema + "  - {name: hour, part: hour, of: at}\n": 2} {
-		dir := t.TempDir()
-		for name, text := range map[string]string{"toy.yaml": text,
-			"job.yaml": "name: j\nschema: toy.yaml\nlocal: {epochs: 2}\ncompression: {codec: none}\n"} {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		req, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
-		if err != nil || req.Spec.Protocol != want {
-			t.Errorf("protocol %d, want %d: %v\n%s", req.GetSpec().GetProtocol(), want, err, text)
-		}
-	}
-}
-
-// Nodes also run the student, so they must support it in addition to the job's other requirements.
-func TestJobNeedsNodesThatRunItsStudent(t *testing.T) {
-	const student = "student: {layers: [{kind: dense, units: 4}, " +
-		"{kind: activation, activation: erf}, {kind: dense, units: 1}]}\n"
-	for _, keys := range []string{"", "rounds: 3", "stop_early: {patience: 3, min_gain: 0.001}"} {
-		s, err := Read(jobFile(t, student+keys), Overrides{}, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !protocol.FormulaLayers.In(s.Spec.Protocol) {
-			t.Errorf("%q: the job names protocol %d", keys, s.Spec.Protocol)
-		}
 	}
 }
 

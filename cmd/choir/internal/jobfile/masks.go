@@ -6,7 +6,6 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -29,7 +28,7 @@ func (s *Submission) MasksNote() string {
 // nothing else changed.
 func (s *Submission) couldBeMasked() bool {
 	settings, err := jobspec.Settings(s.Spec)
-	if err != nil || s.file.Protocol > 0 && !protocol.SecureAggregation.In(s.file.Protocol) {
+	if err != nil {
 		return false
 	}
 	masked := s.source

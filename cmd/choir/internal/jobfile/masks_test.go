@@ -9,7 +9,6 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 )
 
@@ -28,25 +27,13 @@ func TestMasksAloneMakeAJob(t *testing.T) {
 		masked + "\ngoal: 4":                                      {2, 1, 3, 0},
 		"privacy: {updates: plain}\nrounds: 1":                    {0, 0, 2, 0},
 	} {
-		s, _, _ := submitted(t, keys+"\n", federation{protocol: protocol.Current})
+		s, _, _ := submitted(t, keys+"\n", current)
 		m := jobspec.Declare(s.Spec).Masks
 		got := cohort{m.HideAmong, m.Colluders, int(s.Spec.MinimumCohort),
 			int(s.Spec.OverSelectionPercent)}
 		if got != want {
 			t.Errorf("%q: %+v, want %+v", keys, got, want)
 		}
-	}
-}
-
-func TestMaskedJobsNeverFallBack(t *testing.T) {
-	s, settings, note := submitted(t, masked+"\n", federation{protocol: protocol.V2})
-	if s.Spec.Protocol != protocol.V3 || settings.Privacy.Updates != fedavg.UpdatesMasked ||
-		!strings.Contains(note, "requires protocol version 3") {
-		t.Errorf("protocol %d, %+v: %s", s.Spec.Protocol, settings.Privacy, note)
-	}
-	s, _, _ = submitted(t, "privacy: {updates: plain}\n", federation{protocol: protocol.V2})
-	if s.Spec.Protocol == protocol.V3 || strings.Contains(string(s.Spec.Algorithm), "updates") {
-		t.Errorf("a plain job has a key that older programs do not know: %s", s.Spec.Algorithm)
 	}
 }
 
@@ -63,7 +50,7 @@ func TestMaskedTreesGetAMinimumLeaf(t *testing.T) {
 		trees: 0, trees + "\n" + masked: 20, "start: j\n" + masked: 20,
 		"architecture: {name: trees, leaf_rows: 5}\n" + masked: 5,
 	} {
-		_, s, _ := submitted(t, keys+"\n", federation{protocol: protocol.Current, release: released})
+		_, s, _ := submitted(t, keys+"\n", federation{release: released})
 		if s.Architecture.LeafRows != want {
 			t.Errorf("%q: leaf_rows %d, want %d", keys, s.Architecture.LeafRows, want)
 		}
@@ -138,14 +125,14 @@ func TestNotesAboutMasks(t *testing.T) {
 	}
 	s, _, _ := submitted(t,
 		masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
-		federation{protocol: protocol.Current})
+		current)
 	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB per round instead of 91.2 kB") {
 		t.Errorf("at 8 bits: %q", note)
 	}
 	notes := map[string]string{"fedavg": "about 121 kB", "fedsgd": "does not quantise updates"}
 	for strategy, want := range notes {
 		s, _, _ = submitted(t, masked+"\ncompression: {codec: adaptive}\nstrategy: {name: "+strategy+
-			"}\narchitecture: {name: mlp, hidden: [300, 300]}\n", federation{protocol: protocol.Current})
+			"}\narchitecture: {name: mlp, hidden: [300, 300]}\n", current)
 		if note := s.MasksNote(); !strings.Contains(note, want) {
 			t.Errorf("%s with the codec: %q, want %q", strategy, note, want)
 		}
@@ -156,7 +143,7 @@ func TestDefaultsOfSharedNoise(t *testing.T) {
 	const keys = "privacy: {protect: example, epsilon: 3, updates: masked, noise: shared}\n"
 	for named, want := range map[string]string{"": "fedadagrad", "local: {learning_rate: 2}": "",
 		"architecture: {name: logistic}": "fedadagrad", "strategy: {name: fedavgm}": "fedavgm"} {
-		s, settings, _ := submitted(t, keys+named+"\n", federation{protocol: protocol.Current})
+		s, settings, _ := submitted(t, keys+named+"\n", current)
 		if p := settings.Privacy; settings.Strategy.Name != want || s.Spec.Rounds != 100 ||
 			p.Steps != 1 || p.SampleRate != .2 {
 			t.Errorf("%q: %d rounds of %+v, %+v", named, s.Spec.Rounds, settings.Strategy, p)

@@ -19,7 +19,6 @@ import (
 	"choir.example/internal/job/tablespec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
-	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -59,10 +58,10 @@ func Merged(
 	}
 	settings.Merged = settings.Merged || merged.Digest() != base.Digest()
 	spec.Rounds = spec.EveryRounds
-	s := &Submission{
-		SubmitJobRequest: &choirv1.SubmitJobRequest{Spec: spec, TableSettings: settings.Encode()}}
-	s.setSchema(merged)
-	return s, nil
+	jobspec.Fill(spec, merged.Encode())
+	stateProtocol(spec)
+	req := &choirv1.SubmitJobRequest{Spec: spec, TableSettings: settings.Encode()}
+	return &Submission{SubmitJobRequest: req}, nil
 }
 
 // readSources reads the schemas to merge into base, and names the columns that a merge ignores.
@@ -164,14 +163,6 @@ func (s *Submission) keepMerged(
 	}
 	settings.Merged = true
 	s.TableSettings = settings.Encode()
-	s.setSchema(merged)
+	jobspec.Fill(s.Spec, merged.Encode())
 	return nil
-}
-
-// setSchema replaces the schema in the job's specification.
-func (s *Submission) setSchema(schema *schemas.Schema) {
-	jobspec.Fill(s.Spec, schema.Encode())
-	if n := requiredProtocol(s.Spec); n > protocol.Oldest {
-		s.Spec.Protocol = max(s.Spec.Protocol, n)
-	}
 }

@@ -8,7 +8,6 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/protocol"
 	"choir.example/internal/textencoder/vectors"
 )
 
@@ -24,10 +23,9 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if err != nil {
 		return ""
 	}
-	// This request is made only to get the number of nodes in the federation. If the request fails,
-	// assume that there are as many nodes as the job's minimum cohort.
-	fleet, _ := to.NodesBelowProtocol(ctx, protocol.CalibratedClipping.Version())
-	nodes := cmp.Or(s.Spec.Goal, max(fleet.GetNodes(), s.Spec.MinimumCohort))
+	// If the request fails, assume that there are as many nodes as the job's minimum cohort.
+	enrolled, _ := to.CountNodes(ctx)
+	nodes := cmp.Or(s.Spec.Goal, max(enrolled, s.Spec.MinimumCohort))
 	runs, rounds := j.Declared.Runs(s.Spec)
 	t := protect.Training{Privacy: j.Privacy, Schema: j.Schema, Network: j.Network,
 		Rounds: runs * rounds, Nodes: int(nodes)}

@@ -1,25 +1,12 @@
 package jobfile
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	choirv1 "choir.example/proto/choir/v1"
 )
-
-// fleetOf is a federation with a given number of nodes.
-type fleetOf struct {
-	federation
-	nodes uint32
-}
-
-func (f fleetOf) NodesBelowProtocol(context.Context, uint32) (*choirv1.StatusReply, error) {
-	return &choirv1.StatusReply{Nodes: f.nodes}, nil
-}
 
 func TestWarningOfTooMuchNoise(t *testing.T) {
 	const (
@@ -61,7 +48,7 @@ func TestWarningOfTooMuchNoise(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := s.NoiseNote(t.Context(), fleetOf{nodes: c.nodes})
+		got := s.NoiseNote(t.Context(), federation{nodes: c.nodes})
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: %q", c, got)
 		}

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
-	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -36,17 +35,13 @@ type Pushed struct {
 	// then distilled on some of the validation rows.
 	WantsStudent bool
 	Stderr       io.Writer // receives notes about the distillation rows
-
-	// olderProtocol is true if the coordinators do not support protocol version 4. NegotiateGates
-	// sets it.
-	olderProtocol bool
 }
 
 // maxSetBytes returns the maximum total size of the validation and public data sets in bytes. Image
 // data sets are sent separately from the job, so their limit is higher. That limit is enough for
 // the largest permitted number of images, even without lossy compression.
 func (p *Pushed) maxSetBytes() int {
-	if p.Model.Schema.ImageInput() != "" && !p.olderProtocol {
+	if p.Model.Schema.ImageInput() != "" {
 		return rpc.MaxPushedSets
 	}
 	return maxSetBytes(p.Model.Schema.Encode())
@@ -60,7 +55,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		return nil, nil, err
 	}
 	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
-	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.olderProtocol)
+	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(true)
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	// The secure aggregation settings are hashed into the job name. A push with secure aggregation
 	// therefore creates a new job, even if the same model was already pushed without it.
@@ -85,10 +80,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if req.Spec, err = j.Spec(p.Model.Schema); err != nil {
 		return nil, nil, err
 	}
-	req.Spec.Protocol = max(req.Spec.Protocol, requiredProtocol(req.Spec))
-	if req.Spec.Protocol == protocol.Oldest {
-		req.Spec.Protocol = 0
-	}
+	stateProtocol(req.Spec)
 	return req, file, nil
 }
 

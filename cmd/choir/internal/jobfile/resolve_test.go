@@ -2,7 +2,6 @@ package jobfile
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,30 +10,24 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // federation is a fake that responds to the requests a client makes before it submits a job.
 type federation struct {
-	protocol uint32
-	older    uint32
-	release  *fedavg.Settings // nil, as from coordinators on protocol 2
+	nodes    uint32
+	release  *fedavg.Settings // nil if the release has no settings
 	variants int              // number of variants in the release
 }
 
-func (f federation) NodesBelowProtocol(
-	_ context.Context, version uint32,
-) (*choirv1.StatusReply, error) {
-	// These are the versions that the defaults require.
-	if version != protocol.V3 && version != protocol.V4 && version != protocol.V6 {
-		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", version)
-	}
-	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,
-		OlderNodes: []string{"a", "b", "c"}[:min(f.older, 3)]}, nil
+func (f federation) CountNodes(context.Context) (uint32, error) { return f.nodes, nil }
+
+func (federation) JobSchema(_ context.Context, spec *choirv1.JobSpec) (*schemas.Schema, error) {
+	return jobspec.Schema(spec)
 }
 
 func (f federation) ReleaseWithSettings(
@@ -68,7 +61,7 @@ func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.S
 	var stderr strings.Builder
 	s, err := Read(jobFile(t, keys), Overrides{}, &stderr)
 	if err == nil {
-		err = s.Negotiate(t.Context(), to, &stderr)
+		err = s.inheritRelease(t.Context(), to, &stderr)
 	}
 	if err != nil {
 		t.Fatalf("%q: %v", keys, err)
@@ -121,32 +114,12 @@ func TestLengthOfAJob(t *testing.T) {
 	}
 }
 
-// A federation with older members gets exactly the job that the file produced under protocol 2.
-func TestOlderFederationGetsTheOldDefaults(t *testing.T) {
-	before, _, _ := submitted(t, "architecture: {name: mlp, hidden: [32]}\n", federation{})
-	for _, c := range []struct {
-		keys string
-		to   federation
-		old  bool
-		note string
-	}{
-		{"", federation{protocol: 4}, false, ""},
-		{"", federation{protocol: 3}, false, "nodes will serve the federated model"},
-		{"", federation{protocol: 3, older: 5}, true, "a, b, c and 2 more; upgrade or revoke them"},
-		{"where: tier = gold\n", federation{protocol: 3, older: 1}, true, "or set protocol: 3"},
-		{"", federation{protocol: 2}, true, "use protocol version 2; upgrade all coordinators"},
-		{"protocol: 2\n", federation{protocol: 3}, true, "the job file sets protocol: 2"},
-		{"protocol: 3\n", federation{protocol: 4, older: 1}, false, ""},
-		{"inputs: piecewise\n", federation{protocol: 3, older: 1}, false,
-			"requires protocol version 3, but"},
-	} {
-		s, _, note := submitted(t, c.keys, c.to)
-		p := s.Spec
-		old := string(p.Algorithm) == string(before.Spec.Algorithm) && p.Rounds == 20 &&
-			p.Patience == 0 && p.Release == "" && p.Protocol < protocol.V3
-		if old != c.old || !old && p.Protocol != protocol.V3 || !strings.Contains(note, c.note) ||
-			(note == "") != (c.note == "") {
-			t.Errorf("%q to %+v: note %q, job %v", c.keys, c.to, note, p)
+func TestANewJobStatesTheFloor(t *testing.T) {
+	want, _, _ := submitted(t, "", current)
+	for keys, version := range map[string]uint32{"": 6, "protocol: 2": 6, "protocol: 7": 7} {
+		s, _, _ := submitted(t, keys, current)
+		if s.Spec.Protocol != version || string(s.Spec.Algorithm) != string(want.Spec.Algorithm) {
+			t.Errorf("%q: protocol %d with %s", keys, s.Spec.Protocol, s.Spec.Algorithm)
 		}
 	}
 }
@@ -154,7 +127,7 @@ func TestOlderFederationGetsTheOldDefaults(t *testing.T) {
 func TestStartInheritsArchitectureAndInputs(t *testing.T) {
 	narrow := model.Architecture{Name: "mlp", Hidden: []int{3}}
 	for _, inputs := range []string{"", "piecewise"} {
-		to := federation{protocol: 3, release: &fedavg.Settings{Architecture: narrow, Inputs: inputs}}
+		to := federation{release: &fedavg.Settings{Architecture: narrow, Inputs: inputs}}
 		for _, keys := range []string{"", "local: {epochs: 3}\n", "rounds: 0\n",
 			"architecture: {name: mlp, hidden: [3]}\n"} {
 			s, got, _ := submitted(t, "start: toy\n"+keys, to)
@@ -164,18 +137,14 @@ func TestStartInheritsArchitectureAndInputs(t *testing.T) {
 			}
 		}
 	}
-	_, got, _ := submitted(t, "start: toy\n", federation{protocol: 2})
-	if !reflect.DeepEqual(got.Architecture.Hidden, []int{32}) || got.Inputs != "" {
-		t.Errorf("with older coordinators: %+v", got)
-	}
 }
 
 func TestStartFromAForestIsRefused(t *testing.T) {
-	s, _, _ := submitted(t, "start: m\n", federation{protocol: protocol.Current})
+	s, _, _ := submitted(t, "start: m\n", current)
 	forest := &fedavg.Settings{Inputs: "raw-nan", Architecture: model.Architecture{Loss: "logistic",
 		Layers: []model.LayerSpec{{Kind: "forest", Units: 1, Trees: 1, Rows: []int{1, 2}, Dim: 1,
 			Groups: 1}}}}
-	err := s.Negotiate(t.Context(), federation{protocol: protocol.Current, release: forest},
+	err := s.inheritRelease(t.Context(), federation{release: forest},
 		io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "serve the release without training it") {
 		t.Errorf("%v, want a refusal with a cure", err)

@@ -9,8 +9,6 @@ import (
 
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job"
-	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 )
 
 func readSettings(t *testing.T, text string) (j job.Description, err error) {
@@ -24,7 +22,7 @@ func readSettings(t *testing.T, text string) (j job.Description, err error) {
 func TestSettingsForTrainers(t *testing.T) {
 	j, err := readSettings(t, `settings: {a: 0, b: false, c: "", d: "1", e: 1e-3, f: 9007199254740991}`)
 	want := map[string]any{"a": 0.0, "b": false, "c": "", "d": "1", "e": .001, "f": 1<<53 - 1.0}
-	if err != nil || !reflect.DeepEqual(j.ForTrainer, want) || jobspec.Needs(&j.Settings) != protocol.V3 {
+	if err != nil || !reflect.DeepEqual(j.ForTrainer, want) {
 		t.Fatalf("%v, %v", j.ForTrainer, err)
 	}
 	text, _ := yamlfile.Encode(j)

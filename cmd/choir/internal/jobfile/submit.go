@@ -10,17 +10,15 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Submit adapts the job's defaults to a federation and submits the job. It prints notes and
-// warnings to stderr.
+// Submit submits the job. It prints notes and warnings to stderr.
 func (s *Submission) Submit(
 	ctx context.Context, f *client.Federation, stderr io.Writer,
 ) (err error) {
-	if err := s.Negotiate(ctx, f, stderr); err != nil {
+	if err := s.inheritRelease(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
@@ -83,10 +81,10 @@ func (s *Submission) Replace(
 	stderr io.Writer,
 ) (*choirv1.SubmitJobReply, error) {
 	if present.Spec == nil {
-		return nil, usererr.WithHint(fmt.Errorf("updating a job requires protocol version %d, which "+
-			"this coordinator does not support", protocol.JobUpdates.Version()), "upgrade all coordinators")
+		return nil, usererr.WithHint(fmt.Errorf("only recurring jobs can be updated, and job %s is not "+
+			"one", present.Name), "submit a job with a different name, and set model: "+s.Spec.Model)
 	}
-	if err := s.NegotiateUpdate(ctx, f, present.Spec, stderr); err != nil {
+	if err := s.resolveUpdate(ctx, f, present, stderr); err != nil {
 		return nil, client.Explain(err)
 	}
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {

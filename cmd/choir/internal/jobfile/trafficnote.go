@@ -7,7 +7,6 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/traffic"
 	"choir.example/internal/present/format"
-	"choir.example/internal/protocol"
 )
 
 // TrafficNote returns an estimate of each node's network traffic per training round. The note
@@ -41,8 +40,7 @@ func (s *Submission) TrafficNote() string {
 // its own compression, or has settings that are incompatible with the codec.
 func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 	settings, err := jobspec.Settings(s.Spec)
-	if err != nil || s.setsCompression() ||
-		s.file.Protocol > 0 && !protocol.UpdateCodec.In(s.file.Protocol) {
+	if err != nil || s.file.SetsCompression() {
 		return jobspec.Job{}, false
 	}
 	coded := s.source

@@ -1,126 +1,192 @@
 package jobfile
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
-	"choir.example/coordinator/state"
-	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/present/format"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// NegotiateUpdate chooses the defaults for a job file that updates an existing job (`present`). The
-// job should keep the defaults that it was submitted with. NegotiateUpdate therefore tries the
-// defaults of each protocol version, and picks the version that changes the fewest settings.
-func (s *Submission) NegotiateUpdate(
+// A job update follows one rule. A key that the file sets gets its value, a key that was removed
+// from the file gets today's default, and the rest stay. A value stays only as long as the settings
+// for which it was chosen do; see dependencies.
+
+// modelKeys are the keys whose defaults are chosen for the kind of model.
+var modelKeys = []string{"architecture", "inputs", "init", "recommend", "repeats", "local",
+	"strategy", "compression", "rounds", "stop_early", "release", "personalise", "student_rate"}
+
+// dependencies lists the keys that get today's defaults if an update changes another key.
+var dependencies = []struct{ changed, reset []string }{
+	{[]string{"architecture.name", "architecture.layers", "recommend", "population",
+		"privacy.protect"}, modelKeys},
+	{[]string{"population", "recommend"}, []string{"goal"}},
+	{[]string{"population"},
+		[]string{"minimum_cohort", "minimum_validation_rows", "weight_cap", "wait", "duration"}},
+	{[]string{"strategy.name"}, []string{"strategy"}},
+	{[]string{"local.optimiser.kind"}, []string{"local.optimiser", "local.learning_rate"}},
+	{[]string{"local.steps"}, []string{"local.epochs"}},
+	{[]string{"local.epochs"}, []string{"local.steps"}},
+	{[]string{"compression.codec", "compression.range", "compression.bits", "compression.rounding",
+		"compression.sparse"}, []string{"compression"}},
+	{[]string{"stop_early.patience"}, []string{"stop_early"}},
+	{[]string{"robust.rule"}, []string{"release"}},
+	{[]string{"privacy.updates"}, []string{"architecture.leaf_rows"}},
+	{[]string{"privacy", "goal", "minimum_cohort"}, []string{"over_selection_percent"}},
+	{[]string{"privacy", "window", "every", "rounds"},
+		[]string{"privacy.noise_multiplier", "privacy.statistics_noise"}},
+}
+
+// resolveUpdate replaces s.Spec, which has today's defaults, with the specification that updates
+// the job `present`. It names the kept settings that differ from those defaults.
+func (s *Submission) resolveUpdate(
+	ctx context.Context, to Federation, present *choirv1.JobStatus, stderr io.Writer,
+) error {
+	stored, err := job.FromSpec(present.Spec)
+	if err != nil {
+		return err
+	}
+	schema, err := to.JobSchema(ctx, present.Spec)
+	if err != nil {
+		return err
+	}
+	fresh, err := s.describeAsNew(ctx, to, present.Spec, stderr)
+	if err != nil {
+		return err
+	}
+	// A job that was submitted without bounds on its devices' counts gets them on request.
+	if stored.BoundsCounts() && !stored.BoundedCounts && s.file.Protocol < protocol.Floor {
+		fresh.BoundedCounts = false
+	}
+	kept := s.keptKeys(stored, fresh, present.Keys, s.changesModel(schema))
+	if kept, err = s.keep(stored, fresh, kept); err != nil {
+		return err
+	}
+	if len(kept) > 0 {
+		fmt.Fprintf(stderr, "choir: note: the job keeps its values of these keys, which the file omits "+
+			"and which differ from today's defaults: %s; to change one, set it in the file\n",
+			strings.Join(kept, ", "))
+	}
+	// A time limit that the job had as a fixed one stays fixed.
+	if present.Spec.LongestMs == 0 && s.Spec.DurationMs == present.Spec.DurationMs &&
+		!slices.Contains(present.Keys, "duration") {
+		s.FitDuration = false
+	}
+	changes, err := job.SettingsChanges(present.Spec, s.Spec)
+	if len(changes) == 0 && (schema == nil || bytes.Equal(schema.Encode(), s.Spec.Schema)) {
+		s.Spec.Protocol = present.Spec.Protocol
+	}
+	return err
+}
+
+// describeAsNew returns the settings that the file would give a new job with the model of the job
+// `present`.
+func (s *Submission) describeAsNew(
 	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
-) (err error) {
-	// If the job started from a release, that release may since have been deleted. Inherit the
-	// settings from the existing job instead.
+) (d job.Description, err error) {
+	// The starting release may have been deleted, so inherit from the job instead.
 	if s.Spec.Start != nil {
 		if s.start, err = jobspec.Settings(present); err != nil {
-			return err
+			return d, err
 		}
 	}
+	s.imported = present.Imported && (s.imported || s.Spec.Start != nil)
 	if err := s.keepAdapter(present, stderr); err != nil {
-		return err
+		return d, err
 	}
-	if !protocol.PeriodSplits.In(state.SchemaNeeds(present.Schema)) {
-		if err := s.negotiateSplitBy(ctx, to, stderr); err != nil {
-			return err
-		}
-	}
-	// If the existing job has no time zone, some of its nodes may run a version of choir that does
-	// not support time zones. Check for such nodes before the job update adds a zone.
-	if !protocol.TimeZones.In(state.SchemaNeeds(present.Schema)) {
-		if err := s.negotiateZone(ctx, to, stderr); err != nil {
-			return err
-		}
-	}
-	if err := s.keepClipping(present); err != nil {
-		return err
-	}
-	if err := s.keepTails(ctx, to, present, stderr); err != nil {
-		return err
-	}
-	if err := s.negotiateRoutine(ctx, to, stderr); err != nil {
-		return err
-	}
-	if err := s.negotiateBacktest(ctx, to); err != nil {
-		return err
-	}
-	if err := s.keepSingleNode(ctx, to, present); err != nil {
-		return err
-	}
-	s.keepHistograms(present)
-	if err := s.keepCounts(ctx, to, present, stderr); err != nil {
-		return err
-	}
-	if err := s.keepCodec(present); err != nil {
-		return err
-	}
-	if s.file.GateAnswers == nil {
-		s.file.GateAnswers = new(present.GateAnswers)
-	}
-	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
-	minChanges := -1
-	// All protocol versions before protocol.TunedDefaults share the same defaults, so try only the
-	// newest of those versions.
-	untuned := protocol.TunedDefaults.Version() - 1
-	for version := uint32(protocol.Current); version >= untuned; version-- {
-		spec, err := s.resolveFor(version)
-		if err != nil && minChanges < 0 {
-			return err
-		} else if err != nil {
-			// The job file is invalid with the defaults of this older protocol version, so skip the
-			// version.
-			continue
-		}
-		changes, err := job.SettingsChanges(present, spec)
+	// choir up gives a single shop a minimum cohort of 1. The default would stop that job, and cannot
+	// be lowered again. But with more nodes, a model must not come from one node's update alone.
+	if present.MinimumCohort == 1 && !slices.Contains(s.Keys, "minimum_cohort") {
+		nodes, err := to.CountNodes(ctx)
 		if err != nil {
-			return err
+			return d, err
 		}
-		if minChanges < 0 || len(changes) < minChanges {
-			s.Spec, minChanges = spec, len(changes)
+		if nodes == 1 && s.Spec.MinimumCohort == job.Defaults().MinimumCohort {
+			s.file.MinimumCohort = 1
 		}
 	}
-	return s.warnAboutOlderNodes(ctx, to, protocol.Of(present.Protocol), stderr)
+	if s.Spec, err = s.resolve(); err != nil {
+		return d, err
+	}
+	return job.FromSpec(s.Spec)
 }
 
-// keepSingleNode keeps the minimum_cohort of 1 that choir up gives a single shop. The default would
-// stop the job, and cannot be lowered again.
-func (s *Submission) keepSingleNode(
-	ctx context.Context, to Federation, present *choirv1.JobSpec,
-) error {
-	if present.MinimumCohort != 1 || s.Spec.MinimumCohort != job.Defaults().MinimumCohort ||
-		yamlfile.Position(s.path, "minimum_cohort") != s.path {
-		return nil
-	}
-	fleet, err := to.NodesBelowProtocol(ctx, protocol.Current)
-	if fleet.GetNodes() == 1 {
-		s.file.MinimumCohort = 1
-	}
-	return err
+// changesModel reports whether the file's schema calls for other default settings than the job's
+// schema, `before`. A new text column can do so, for example.
+func (s *source) changesModel(before *schemas.Schema) bool {
+	was := s.file.Complete(s.basis(before))
+	now := s.file.Complete(s.basis(s.schema))
+	return len(differingKeys(was, now)) > 0
 }
 
-// warnAboutOlderNodes prints a warning if an update raises the job's protocol version and some
-// nodes do not support that version.
-func (s *Submission) warnAboutOlderNodes(
-	ctx context.Context, to Federation, before uint32, stderr io.Writer,
-) error {
-	if s.Spec.Protocol <= before {
-		return nil
+// keptKeys returns the keys that keep their stored values although a new job's values differ.
+// storedKeys are those that the job's previous file set.
+func (s *Submission) keptKeys(
+	stored, fresh job.Description, storedKeys []string, newModel bool,
+) []string {
+	var changed, omitted []string
+	for _, key := range differingKeys(stored, fresh) {
+		if slices.Contains(s.Keys, key) || slices.Contains(storedKeys, key) {
+			changed = append(changed, key)
+		} else {
+			omitted = append(omitted, key)
+		}
 	}
-	fleet, err := to.NodesBelowProtocol(ctx, s.Spec.Protocol)
-	if fleet.GetOlderCount() > 0 {
-		fmt.Fprintf(stderr, "choir: the updated job requires protocol version %d, which excludes %s "+
-			"(last seen running an older version of choir); see choir cluster nodes\n", s.Spec.Protocol,
-			format.Count(fleet.OlderCount, "node"))
+	reset := []string{"protocol"}
+	if stored.MinimumCohort == 1 { // see describeAsNew
+		reset = append(reset, "minimum_cohort")
 	}
-	return err
+	if newModel {
+		reset = append(reset, modelKeys...)
+	}
+	// The default number of rounds is a limit for early stopping.
+	if slices.Contains(storedKeys, "rounds") && !slices.Contains(s.Keys, "rounds") {
+		reset = append(reset, "stop_early", "release")
+	}
+	for _, d := range dependencies {
+		if slices.ContainsFunc(changed, func(key string) bool { return within(key, d.changed) }) {
+			reset = append(reset, d.reset...)
+		}
+	}
+	return slices.DeleteFunc(omitted, func(key string) bool { return within(key, reset) })
+}
+
+// keep sets s.Spec to the fresh settings, with the stored values of the given keys. It skips a value
+// that conflicts with the file, such as a minimum cohort that is too small for secure aggregation,
+// and returns the keys that it kept.
+func (s *Submission) keep(stored, fresh job.Description, keys []string) (kept []string, _ error) {
+	try := func(keys []string) error {
+		d := withKeys(fresh, stored, keys)
+		if s.external != nil { // the running statistics depend on the strategy and the compression
+			d.Running = nil
+			if err := d.FitTo(s.external); err != nil {
+				return err
+			}
+		}
+		d.BoundedCounts = d.BoundsCounts() && (fresh.BoundedCounts || !fresh.BoundsCounts())
+		spec, err := s.specOf(d)
+		if err == nil {
+			s.Spec = spec
+		}
+		return err
+	}
+	if try(keys) == nil {
+		return keys, nil
+	}
+	if err := try(nil); err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
+		if with := append(slices.Clone(kept), key); try(with) == nil {
+			kept = with
+		}
+	}
+	return kept, nil
 }

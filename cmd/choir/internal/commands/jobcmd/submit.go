@@ -27,8 +27,7 @@ a job file are relative to the file.
 
 If the job sets none of the keys architecture, local and strategy, choir chooses settings that suit
 its schema. If such a job does not set rounds either, it trains until the model stops improving and
-releases the best round's model. The command prints the chosen settings, and the job keeps them. If
-the federation has older nodes or coordinators, the job gets the defaults of earlier versions.
+releases the best round's model. The command prints the chosen settings, and the job keeps them.
 
 You can also submit an experiment file, as used by choir simulate run. The job uses the experiment's
 rounds, its first seed, cohort.nodes as goal, fleet.least as minimum_cohort, fleet.over_selection,

@@ -13,7 +13,6 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
-	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -37,11 +36,14 @@ type updateCommand struct {
 
 // Help returns the detailed text for --help.
 func (updateCommand) Help() string {
-	return `Reads the file in the same way as choir job submit, and prints the changes. A run in progress
-finishes with its old settings. A second update replaces a pending one. To withdraw a pending
-update, pass the job's current file. Once an officer has approved an update that narrows the job
-terms, it cannot be withdrawn, and no round starts without it. The keys at and keep_releases apply
-at once, and need no approval.
+	return `A key that the file sets gets its value, a key that was removed from the file gets today's default,
+and the rest stay. Defaults that depend on a changed key, such as the architecture, are chosen
+again. The command prints the changes.
+
+A run in progress finishes with its old settings. A second update replaces a pending one. To
+withdraw a pending update, pass the job's current file. Once an officer has approved an update that
+narrows the job terms, it cannot be withdrawn, and no round starts without it. The keys at and
+keep_releases apply at once, and need no approval.
 
 If the schema or architecture changes, the next run trains from scratch. Its model must still beat
 the served model, if the two are comparable. The name, model, table and label cannot change, and
@@ -70,9 +72,6 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	if err != nil {
 		return client.JobError(c.Name, err)
-	}
-	if err := c.checkProtocol(ctx, f); err != nil {
-		return err
 	}
 	var reply *choirv1.SubmitJobReply
 	if c.Merge {
@@ -176,24 +175,6 @@ func (c *updateCommand) readJobFile(
 			" in the file, or start a new job with choir job submit")
 	}
 	return file, nil
-}
-
-// checkProtocol returns an error if the coordinators are too old for the flags. They would commit a
-// dry run, and forget that values were merged.
-func (c *updateCommand) checkProtocol(ctx context.Context, f *client.Federation) error {
-	if !c.Merge && !c.DryRun {
-		return nil
-	}
-	needs := protocol.TableSettings
-	fleet, err := f.NodesBelowProtocol(ctx, needs.Version())
-	if err != nil {
-		return client.Explain(err)
-	}
-	if !needs.In(fleet.Protocol) {
-		return usererr.WithHint(fmt.Errorf("--merge and --dry-run require protocol version %d",
-			needs.Version()), "upgrade all coordinators")
-	}
-	return nil
 }
 
 // addSchemaHint returns a more helpful error than err if the user passed a schema instead of a job

@@ -110,12 +110,6 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if p.Masks, err = c.requiredMasks(ctx, t, f); err != nil {
 		return err
 	}
-	if err := p.NegotiateZone(ctx, f); err != nil {
-		return client.Explain(err)
-	}
-	if err := p.NegotiateGates(ctx, f); err != nil {
-		return client.Explain(err)
-	}
 	req, file, err := p.Job()
 	if hint := rowsfile.Hint(err); hint != "" {
 		return usererr.WithHint(err, hint)

@@ -209,7 +209,7 @@ func (d *deployment) operatorClient(ctx context.Context) (*client.Federation, er
 
 // isReady reports whether the federation has recorded the coordinator's current address. If there
 // is only one coordinator, isReady also requires that it has switched to the current protocol
-// version. A job that is submitted before the switch would get an older version's defaults.
+// version. A job that is submitted before the switch would not store its keys.
 func (d *deployment) isReady(s *choirv1.StatusReply, addresses []string) bool {
 	return len(addresses) > 1 || len(addresses) == 1 &&
 		(d.address == "" || addresses[0] == d.address && s.Protocol >= protocol.Current)
