@@ -124,3 +124,40 @@ func TestStatusTellsWhetherTheServedReleaseHasTheJobsSchema(t *testing.T) {
 	update(a, true)
 	update(b, false)
 }
+
+func TestAJobStoresTheKeysOfItsFile(t *testing.T) {
+	s, e := stateAt(t, "groups", "enrolled")
+	d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli()}
+	update := func(cohort int, keys string) {
+		d.tell(`submit_job { update: true terms: %s keys: [%s] `+windowedJob+` }`,
+			quoted(d.job().Terms[:]), keys, cohort, given)
+	}
+	want := func(current, latest string) {
+		t.Helper()
+		j := d.job()
+		if strings.Join(j.Keys, " ") != current || strings.Join(j.LatestKeys(), " ") != latest {
+			t.Fatalf("keys %v, then %v; want %q, then %q", j.Keys, j.LatestKeys(), current, latest)
+		}
+	}
+	d.adopt(6)
+	d.refuses(d.try(`submit_job { keys: "a" `+windowedJob+` }`, 2, given), "protocol version 7")
+	d.adopt(7)
+	d.tell(`submit_job { keys: "a" `+windowedJob+` }`, 2, given)
+	want("a", "a")
+	update(2, `"b"`) // no setting changes
+	want("b", "b")
+	update(3, `"c"`)
+	want("b", "c")
+	update(2, `"b"`) // withdraws the update
+	want("b", "b")
+	update(3, `"c"`)
+	records := d.s.Log.Size()
+	update(3, `"d"`) // the same update
+	want("b", "d")
+	if d.s.Log.Size() != records {
+		t.Error("new keys alone replaced the pending update")
+	}
+	update(4, ``) // as with --merge
+	d.must(d.beginUpdate())
+	want("d", "d")
+}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
@@ -13,6 +12,7 @@ import (
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
+	"choir.example/internal/protocol"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -154,7 +154,7 @@ func releasePlan(
 	if err != nil {
 		return nil, err
 	}
-	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
+	spec.Protocol = protocol.Floor
 	p := &Plan{maker: variants.Builder{Spec: spec, Float: m}}
 	if len(public) > 0 {
 		// In a real job, spec.Public is the id of a blob that holds the public rows. Here the rows

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
@@ -32,7 +32,7 @@ func readJob(t *testing.T, schema, keys string) (*schemas.Schema, *choirv1.Submi
 	d = d.Complete(job.Basis{Schema: s.WithoutKeys(), Codec: true, Coarse: true})
 	spec, err := d.Spec(s.WithoutKeys())
 	must(t, err)
-	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
+	spec.Protocol = protocol.Floor
 	return s, &choirv1.SubmitJobRequest{Spec: spec, FitDuration: true}
 }
 
