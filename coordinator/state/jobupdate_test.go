@@ -151,10 +151,10 @@ func TestAJobStoresTheKeysOfItsFile(t *testing.T) {
 	update(2, `"b"`) // withdraws the update
 	want("b", "b")
 	update(3, `"c"`)
-	records := d.s.Log.Size()
+	records := d.before.Log.Size()
 	update(3, `"d"`) // the same update
 	want("b", "d")
-	if d.s.Log.Size() != records {
+	if d.before.Log.Size() != records {
 		t.Error("new keys alone replaced the pending update")
 	}
 	update(4, ``) // as with --merge
