@@ -55,12 +55,6 @@ type Architecture struct {
 // sequence columns. Its layers are derived from the schema passed to Architecture.For.
 const WideDeepName = catalogue.WideDeep
 
-// Protocol returns the oldest protocol version that supports the architecture's name and layers.
-func (a Architecture) Protocol() uint32 {
-	return max(catalogue.Protocol(a.Name, a.Layers),
-		catalogue.Protocol("", []LayerSpec{{Frozen: len(a.Frozen) > 0}}))
-}
-
 // UsualOptimiser returns the recommended optimiser and learning rate for the architecture. It
 // returns "" and 0 if any optimiser works. Text models need Adam: they average many embeddings, so
 // each embedding's gradient is too small for plain SGD.

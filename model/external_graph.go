@@ -3,7 +3,6 @@ package model
 import (
 	"errors"
 
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/importer"
 	"choir.example/model/internal/nn"
@@ -42,8 +41,9 @@ func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	// Reject layers that need a later protocol version, which the job's nodes may not support.
-	if nn.Protocol(r.Spec.Layers) > protocol.ImportedModels.Version() {
+	// Coordinators and nodes must agree on which models have variants, so accepting these layers
+	// needs a protocol feature.
+	if nn.HasFormulas(r.Spec.Layers) {
 		return nil, nil, errors.New("the model's ONNX graph uses reductions, masks or other operations " +
 			"that are supported only in models uploaded with choir model push")
 	}

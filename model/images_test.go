@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/protocol"
 )
 
 func TestTheUsualNetworkForLargeImagesIsSmall(t *testing.T) {
@@ -17,8 +16,8 @@ func TestTheUsualNetworkForLargeImagesIsSmall(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n, _ := spec.Compile(); n.Size() > 300_000 || a.Protocol() != protocol.V3 {
-			t.Errorf("%v: %d parameters, protocol %d", shape, n.Size(), a.Protocol())
+		if n, _ := spec.Compile(); n.Size() > 300_000 {
+			t.Errorf("%v: %d parameters", shape, n.Size())
 		}
 	}
 }

@@ -380,14 +380,11 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	// This branch deliberately ignores the protocol version that the student model requires
-	// (jobspec.StudentNeeds). Requiring that version could invalidate a job that is already in a
-	// Raft log, and the log could then no longer be replayed.
 	if later > protocol.Oldest {
 		return max(base, later)
 	}
 	label := task.LabelKind(s.GetSchema())
-	return max(base, jobspec.StudentNeeds(s),
+	return max(base,
 		protocol.AllLabelKinds.NeededIf(label == schemas.Numeric ||
 			label != "" && label != schemas.Boolean && jobspec.Publishes(s)),
 		protocol.PredictionRules.NeededIf(s.GetUnseen() != "" || s.GetAlert() > 0),

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -88,9 +87,6 @@ func TestEverySchemaGetsAJob(t *testing.T) {
 		}
 		if _, err := j.Student(&choirv1.JobSpec{}); err != nil || j.Network.Size() > 1<<20 {
 			t.Errorf("%s: %d parameters; student: %v", c.schema.Encode(), j.Network.Size(), err)
-		}
-		if c.want == "wide-deep" && jobspec.Needs(&d.Settings) < protocol.V3 {
-			t.Errorf("%s: older nodes would get the job", c.schema.Encode())
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (d *demo) enablePrivacy() error {
 	}
 	s.Local = fedavg.LocalSettings{}
 	d.spec = federation.Job(d.unprotectedSpec.Name, d.schema, s, d.cfg.Nodes, d.cfg.Rounds, d.cfg.Seed)
-	d.spec.Protocol = jobspec.Needs(s)
+	d.spec.Protocol = max(d.spec.Protocol, jobspec.Needs(s))
 	relaxStudentGate(d.spec)
 	d.result.Privacy = &Privacy{Epsilon: s.Privacy.Epsilon, Delta: s.Privacy.Delta}
 	return nil

@@ -108,9 +108,8 @@ type Part struct {
 	Offers Traits
 	// Instead is the fix that error messages suggest if this part conflicts with another, such as
 	// "use recommend: neural". If it is empty, they suggest removing the key from the job file.
-	Instead  string
-	Protocol uint32 // oldest protocol version that supports this part of a job; 0 means all versions
-	Rounds   uint64 // maximum number of useful training rounds; 0 means no limit
+	Instead string
+	Rounds  uint64 // maximum number of useful training rounds; 0 means no limit
 	// UsualRounds is a model family's default limit on the number of rounds, if it has one. It
 	// applies to jobs without a `rounds` setting. Such a job stops early after `Patience` rounds
 	// without improvement.

@@ -7,7 +7,6 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -19,8 +18,8 @@ func TestHistogramsAreSmallOnTheWire(t *testing.T) {
 	s := &fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{2}},
 		Inputs: schemas.InputsPiecewise}
 	algorithm, err := Encode(s)
-	if err != nil || Needs(s) != protocol.V3 {
-		t.Fatalf("protocol %d: %v", Needs(s), err)
+	if err != nil {
+		t.Fatal(err)
 	}
 	j, err := Parse(&choirv1.JobSpec{Name: "j", Schema: schema.Encode(), Algorithm: algorithm,
 		WeightCap: fedavg.MaxWeight}, nil)

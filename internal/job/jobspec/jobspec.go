@@ -18,7 +18,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/family"
-	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
@@ -39,34 +38,11 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 	return b, nil
 }
 
-// Needs returns the oldest protocol version that supports all of an algorithm's settings.
-func Needs(s *fedavg.Settings) uint32 {
-	layers := s.Architecture.Layers
-	repeats := s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats
-	masks := mechanism.OnlyMasks(s.Privacy) != fedavg.Privacy{}
-	return max(
-		s.Architecture.Protocol(),
-		family.Part(s.Family(s.Architecture)).Protocol,
-		protocol.TrainingOptions.NeededIf(
-			s.Local.LogitAdjustment || s.Compression.Sparse || len(s.Quantiles) > 0),
-		protocol.Recommenders.NeededIf(s.Recommend != "" || s.Local.Negatives != 0),
-		protocol.PrivacyBudgets.NeededIf(s.Privacy.Protect != ""),
-		protocol.ModelOptions.NeededIf(
-			repeats || len(s.Running) > 0 || s.Inputs != "" || s.Init != ""),
-		protocol.TrainerExchange.NeededIf(len(s.ForTrainer) > 0),
-		protocol.UpdateCodec.NeededIf(s.Compression.WithDefaults().Codec != ""),
-		protocol.SecureAggregation.NeededIf(masks || s.Privacy.Noise != ""),
-		protocol.PrivacyFilters.NeededIf(s.Privacy.Window != 0),
-		protocol.CalibratedClipping.NeededIf(s.Privacy.Clipping != ""),
-		protocol.LocalControls.NeededIf(s.Local.Steps != 0 || s.Local.RoundDecay != 0 ||
-			s.Strategy.Name == "fedprox" && setting.IsExplicitZero(s.Strategy.Mu) ||
-			s.Strategy.Name == "q-fedavg" && setting.IsExplicitZero(s.Strategy.Q)),
-		protocol.TailThresholds.NeededIf(s.Inputs == schemas.InputsTailBins),
-		protocol.Devices.NeededIf(s.Population != ""),
-		protocol.BoundedCounts.NeededIf(s.BoundedCounts),
-		protocol.CoarseHistograms.NeededIf(s.Compression.Histograms == family.CoarseHistograms),
-	)
-}
+// Needs returns the oldest protocol version that supports all of an algorithm's settings. List here
+// each setting that needs a version above protocol.Floor, with Feature.NeededIf. None does yet.
+//
+// The result for other settings is protocol.Oldest, because old Raft logs contain them.
+func Needs(*fedavg.Settings) uint32 { return protocol.Oldest }
 
 // Settings returns a job's algorithm settings. It rejects settings that are not in the canonical
 // encoding of Encode.

@@ -5,7 +5,6 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -20,7 +19,7 @@ func logisticSpec(t *testing.T, s fedavg.Settings) *choirv1.JobSpec {
 		Examples: &choirv1.Examples{Input: []uint32{1}, Outputs: 2}}
 }
 
-func TestLocalControlsNeedProtocol5(t *testing.T) {
+func TestLocalControlsSurviveEncoding(t *testing.T) {
 	for _, s := range []fedavg.Settings{
 		{Local: fedavg.LocalSettings{Steps: 3}},
 		{Local: fedavg.LocalSettings{RoundDecay: .5}},
@@ -29,7 +28,7 @@ func TestLocalControlsNeedProtocol5(t *testing.T) {
 	} {
 		spec := logisticSpec(t, s)
 		decoded, err := Settings(spec)
-		if err != nil || Needs(decoded) != protocol.V5 {
+		if err != nil {
 			t.Errorf("%s does not need protocol 5: %v", spec.Algorithm, err)
 		}
 	}

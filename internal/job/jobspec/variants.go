@@ -169,18 +169,6 @@ func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.
 	return s, setting.In("architecture", err)
 }
 
-// StudentNeeds returns the oldest protocol version whose nodes can run the student that the job
-// specifies.
-func StudentNeeds(spec *choirv1.JobSpec) uint32 {
-	var a model.Architecture
-	if SpecifiesStudent(spec) {
-		// A malformed student setting is reported when the job is validated, so ignore the error
-		// here.
-		a, _ = decodeStudent(spec.Student)
-	}
-	return a.Protocol()
-}
-
 func decodeStudent(b []byte) (a model.Architecture, err error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()

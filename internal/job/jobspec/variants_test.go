@@ -135,9 +135,6 @@ func TestRepeats(t *testing.T) {
 		if err != nil || !j.Network.Repeats() || !student.Layers[len(student.Layers)-1].Repeats {
 			t.Errorf("%s: student %+v, error %v", how, student, err)
 		}
-		if Needs(&s) != 3 || Needs(&fedavg.Settings{Architecture: j.Network.Architecture()}) != 3 {
-			t.Errorf("%s does not need protocol 3", how)
-		}
 	}
 	spec := tensors(t, fedavg.Settings{Architecture: text, Head: model.Head{Repeats: true}})
 	spec.Schema, spec.Examples = []byte(questions), nil

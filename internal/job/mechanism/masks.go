@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/job/capability"
-	"choir.example/internal/protocol"
 )
 
 // The three lines below give the possible values of Privacy.Updates, Privacy.Cipher and
@@ -91,7 +90,7 @@ func (m Masks) Part() capability.Part {
 			Offers: capability.SingleUpdates | capability.SingleReports | capability.OwnLengths}
 	}
 	return capability.Part{Role: capability.Encoding, Key: "privacy.updates", Name: "secure aggregation",
-		Needs: capability.Rounds, Protocol: protocol.SecureAggregation.Version()}
+		Needs: capability.Rounds}
 }
 
 // OnlyMasks returns a copy of p that contains only the secure aggregation settings.

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"choir.example/internal/config/nearest"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/nn"
 )
 
@@ -48,15 +47,6 @@ var architectures = map[string]architecture{
 
 // Architectures lists the names of all architectures.
 func Architectures() []string { return slices.Sorted(maps.Keys(architectures)) }
-
-// Protocol returns the oldest protocol version that supports the named architecture or the given
-// layers.
-func Protocol(name string, layers []nn.LayerSpec) uint32 {
-	if name == WideDeep || name == Strided {
-		return protocol.ExtendedLayers.Version()
-	}
-	return nn.Protocol(layers)
-}
 
 func Named(name string, input []int, outputs int, ids ...int) (nn.Spec, error) {
 	a, ok := architectures[name]

@@ -3,23 +3,21 @@ package catalogue
 import (
 	"slices"
 
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/nn"
 )
 
 // Half returns a copy of s in which every layer except the last is half as wide and no layer is
 // frozen.
 //
-// If s uses newer layer features (see protocol.ExtendedLayers), Half makes two further adjustments.
+// Unless the layers are basic (see nn.IsBasic), Half makes two further adjustments.
 // It adapts channel groups and channel ranges to the narrower layers. It also keeps the width of
 // layers that determine the output shape.
 //
-// An architecture without those features must not get these adjustments. Older versions of choir
-// can also derive a student model from it, and all versions must derive the same one.
+// Basic layers must not get these adjustments, because a stored job must keep its student.
 func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
-	if n, err := s.Compile(); err == nil && protocol.ExtendedLayers.In(nn.Protocol(s.Layers)) {
+	if n, err := s.Compile(); err == nil && !nn.IsBasic(s.Layers) {
 		newHalver(n.Layers(), half).narrow()
 		return half
 	}

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/kernel"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -51,10 +50,10 @@ type counts struct {
 
 var (
 	countsPart = capability.Part{Role: capability.Family, Key: "recommend", Name: "recommend: counts",
-		Offers:   capability.Learning | capability.Native | capability.LocalSteps | capability.Compression,
-		Protocol: protocol.Recommenders.Version(), Rounds: 1, Instead: "use recommend: neural"}
+		Offers: capability.Learning | capability.Native | capability.LocalSteps | capability.Compression,
+		Rounds: 1, Instead: "use recommend: neural"}
 	mixedPart = capability.Part{Role: capability.Family, Key: "recommend", Name: "recommend: both",
-		Offers: countsPart.Offers | capability.Gradients, Protocol: protocol.Recommenders.Version(),
+		Offers:   countsPart.Offers | capability.Gradients,
 		Recounts: true, Instead: countsPart.Instead}
 )
 

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/encoding/sparse"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnx"
@@ -22,7 +21,7 @@ const BasketsKind = "basket-counts"
 
 var basketsPart = capability.Part{Role: capability.Family, Key: "recommend",
 	Name: "recommend: baskets", Offers: capability.Learning | capability.Native,
-	Protocol: protocol.Baskets.Version(), Rounds: basket.Rounds, Sparse: true, Baskets: true,
+	Rounds: basket.Rounds, Sparse: true, Baskets: true,
 	Instead: countsPart.Instead}
 
 // basketCounts is the counts model for baskets; see package basket. It has the same table of

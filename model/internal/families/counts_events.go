@@ -7,7 +7,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnx"
@@ -17,7 +16,7 @@ import (
 const EventsKind = "event-counts"
 
 var eventsPart = capability.Part{Role: capability.Family, Key: "recommend",
-	Name: "recommend: events", Offers: basketsPart.Offers, Protocol: protocol.EventLogs.Version(),
+	Name: "recommend: events", Offers: basketsPart.Offers,
 	Rounds: basket.Rounds, Sparse: true, Baskets: true,
 	Instead: "draft a purchase log with --baskets --session none --event none --search none"}
 

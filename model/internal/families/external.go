@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -23,8 +22,8 @@ var ErrExternal = errors.New("an external model can only be run by its trainer")
 type external struct{}
 
 var externalPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an external model",
-	Offers:   capability.Learning | capability.Gradients | capability.Deltas | capability.Trainer | capability.LocalSteps,
-	Protocol: protocol.ExternalModels.Version(), Instead: "use one of choir's built-in architectures"}
+	Offers:  capability.Learning | capability.Gradients | capability.Deltas | capability.Trainer | capability.LocalSteps,
+	Instead: "use one of choir's built-in architectures"}
 
 func compileExternal(s nn.Spec) (*Compiled, error) {
 	last := len(s.Layers) - 1

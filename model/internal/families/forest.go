@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/forest"
 	"choir.example/model/internal/nn"
@@ -21,7 +20,7 @@ import (
 const ForestKind = "forest"
 
 var forestPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an imported forest",
-	Offers: capability.Native, Protocol: protocol.Trees.Version(), Inputs: schemas.InputsRawNaN,
+	Offers: capability.Native, Inputs: schemas.InputsRawNaN,
 	Instead: "train new trees with architecture: {name: trees}"}
 
 // importedForest is the model family of imported tree ensembles. Training never changes these

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 	"choir.example/model/internal/nn"
@@ -23,7 +22,7 @@ import (
 const TreesKind = "trees"
 
 var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
-	Offers: capability.Native | capability.Learning, Protocol: protocol.Trees.Version(),
+	Offers: capability.Native | capability.Learning,
 	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
 	Instead: "use a neural network"}
 

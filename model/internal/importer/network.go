@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -61,7 +60,7 @@ func freezeFormulas(last *layer) {
 			l.freezeConstants(seen)
 		}
 	}
-	if !protocol.FormulaLayers.In(nn.Protocol(specs)) {
+	if !nn.HasFormulas(specs) {
 		return
 	}
 	for _, l := range layers {

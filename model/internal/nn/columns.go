@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/protocol"
 )
 
 func (n *Network) CheckColumns(s *schemas.Schema) error {
@@ -13,7 +12,7 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 	if err := n.CheckTables(s); err != nil || s.Image != nil {
 		return err
 	}
-	if schemas.IsRaw(s) && protocol.FormulaLayers.In(Protocol(n.spec.Layers)) {
+	if schemas.IsRaw(s) && HasFormulas(n.spec.Layers) {
 		// Allow this network to read id columns as numbers, which is normally an error. An imported
 		// model may need to compare ids in order to compute a mask.
 		return nil

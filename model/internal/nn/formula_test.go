@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -31,8 +30,8 @@ func TestFormulaGradients(t *testing.T) {
 		"reciprocal": {act("sigmoid"), act("reciprocal")},
 	} {
 		t.Run(name, func(t *testing.T) { checkOver(t, layers...) })
-		if v := Protocol(layers); v != protocol.V4 {
-			t.Errorf("%s needs version %d", name, v)
+		if !HasFormulas(layers) || IsBasic(layers) {
+			t.Errorf("%s does not count as a formula", name)
 		}
 	}
 }

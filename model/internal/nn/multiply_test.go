@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"choir.example/internal/protocol"
 )
 
 func TestMultiplyGradient(t *testing.T) {
@@ -47,18 +45,18 @@ func TestMobileLayersRefuseWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-func TestMobileLayersNeedProtocol3(t *testing.T) {
+func TestMobileLayersAreNotBasic(t *testing.T) {
 	for _, l := range []LayerSpec{
 		{Kind: "multiply"}, {Kind: "scale"}, {Kind: "channels", Spans: [][]int{{0, 1}}},
 		{Kind: "maxpool", Padding: 1}, {Kind: "avgpool", Padding: 1},
 		{Kind: "conv", Activation: "relu6"}, {Kind: "activation", Activation: "gelu"},
 	} {
-		if v := Protocol([]LayerSpec{l}); v != protocol.V3 {
-			t.Errorf("%+v needs version %d", l, v)
+		if layers := []LayerSpec{l}; IsBasic(layers) || HasFormulas(layers) {
+			t.Errorf("%+v counts as basic or as a formula", l)
 		}
 	}
 	old := []LayerSpec{{Kind: "conv", Padding: 1, Activation: "tanh"}, {Kind: "maxpool", Kernel: 2}}
-	if v := Protocol(old); v != protocol.V1 {
-		t.Errorf("old layers need version %d", v)
+	if !IsBasic(old) {
+		t.Error("a convolution with pooling is not basic")
 	}
 }

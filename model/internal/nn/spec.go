@@ -17,7 +17,6 @@ import (
 	"strings"
 
 	"choir.example/internal/config/setting"
-	"choir.example/internal/protocol"
 	"choir.example/model/internal/losses"
 )
 
@@ -109,29 +108,27 @@ type LayerSpec struct {
 	Frozen bool `json:"frozen,omitempty" yaml:"frozen"`
 }
 
-// Protocol returns the oldest protocol version that supports the given layers.
-func Protocol(layers []LayerSpec) uint32 {
-	if slices.ContainsFunc(layers, func(l LayerSpec) bool { return l.Tails != 0 }) {
-		return protocol.TailThresholds.Version()
-	}
-	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
+// HasFormulas reports whether the layers compute general formulas, such as the reductions and masks
+// of an imported model.
+func HasFormulas(layers []LayerSpec) bool {
+	return slices.ContainsFunc(layers, func(l LayerSpec) bool {
 		_, isFunction := formulaFuncs[l.Activation]
 		return l.Kind == "activation" &&
 			(isFunction || l.Activation == "exp" || l.Activation == "logit") ||
 			// Imported tree ensembles use mean-logit to average several classifiers.
 			l.Activation == "mean-logit" ||
 			slices.Contains([]string{"dot", "gather", "sum", "where"}, l.Kind)
-	}) {
-		return protocol.FormulaLayers.Version()
-	}
-	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
-		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" ||
+	})
+}
+
+// IsBasic reports whether the layers use only the basic kinds, options and activations. The result
+// selects the student of stored jobs, so it must not change for layers that exist today.
+func IsBasic(layers []LayerSpec) bool {
+	return !HasFormulas(layers) && !slices.ContainsFunc(layers, func(l LayerSpec) bool {
+		return l.Tails != 0 || l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" ||
 			l.Kind == "multiply" || l.Kind == "scale" || l.Kind != "conv" && l.Padding != 0 ||
 			!slices.Contains([]string{"", "relu", "sigmoid", "tanh"}, l.Activation) || l.Frozen
-	}) {
-		return protocol.ExtendedLayers.Version()
-	}
-	return protocol.Oldest
+	})
 }
 
 // Limits that prevent an architecture from an untrusted source from causing excessive allocations.

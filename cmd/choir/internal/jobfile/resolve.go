@@ -36,6 +36,9 @@ func (s *source) basis(schema *schemas.Schema) job.Basis {
 // stateProtocol records the protocol version that a job's nodes need.
 func stateProtocol(spec *choirv1.JobSpec) {
 	spec.Protocol = max(spec.Protocol, protocol.Floor)
+	if settings, err := jobspec.Settings(spec); err == nil { // CheckSpec reports the error
+		spec.Protocol = max(spec.Protocol, jobspec.Needs(settings))
+	}
 }
 
 // specOf converts a description whose defaults are filled in to a validated specification.
