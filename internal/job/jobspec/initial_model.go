@@ -11,8 +11,7 @@ import (
 // model. If that is nil, it initialises them from the job's seed.
 //
 // A model for tabular data also includes the schema and the federated statistics (t). The exception
-// is a multiclass model for protocol version 1, because nodes of that version cannot read a
-// multiclass model that includes them.
+// is a multiclass model of a job with protocol version 1, whose stored models lack them.
 func (j Job) InitialModel(
 	spec *choirv1.JobSpec, t *schemas.Statistics, given *model.Model,
 ) *model.Model {
@@ -22,7 +21,7 @@ func (j Job) InitialModel(
 	} else {
 		m.Params, m.External = given.Params, given.External
 	}
-	if t == nil || j.Schema.Classes() > 1 && !protocol.AllLabelKinds.In(spec.Protocol) {
+	if t == nil || j.Schema.Classes() > 1 && protocol.Of(spec.Protocol) == protocol.Oldest {
 		return m
 	}
 	m.Name, m.Variant, m.Schema, m.Statistics = spec.Model, model.VariantFloat32, j.Schema, t

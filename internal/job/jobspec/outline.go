@@ -3,7 +3,6 @@ package jobspec
 import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -34,7 +33,6 @@ func Outline(spec *choirv1.JobSpec) error {
 	}
 	id := blob.ID(spec.Schema)
 	spec.Schema, spec.SchemaBlob = label.Encode(), id[:]
-	spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	return nil
 }
 

@@ -19,7 +19,9 @@ func fields(d *job.Description) iter.Seq2[string, reflect.Value] {
 	}
 }
 
-func yieldFields(prefix string, section reflect.Value, yield func(string, reflect.Value) bool) bool {
+func yieldFields(
+	prefix string, section reflect.Value, yield func(string, reflect.Value) bool,
+) bool {
 	for _, f := range yamlfile.Fields(section) {
 		if f.Value.Kind() == reflect.Struct {
 			if !yieldFields(prefix+f.Key+".", f.Value, yield) {

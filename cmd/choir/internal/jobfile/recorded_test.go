@@ -47,6 +47,9 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 		s, _, _ := submitted(t, keys, c.to)
 		s.Spec.Personalise, s.Spec.GateAnswers = false, false
 		s.Spec.Protocol = 3
+		if c.keys == sections {
+			s.Spec.Protocol = 2
+		}
 		b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s.Spec)
 		if got := fmt.Sprintf("%.6x", sha256.Sum256(b)); err != nil || got != c.want {
 			t.Errorf("case %d: digest %s, want %s: %v\n%v", i, got, c.want, err, s.Spec)
@@ -58,7 +61,10 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 		if err != nil {
 			t.Fatalf("case %d: %v", i, err)
 		}
-		update.Spec.Start = s.Spec.Start // the coordinator keeps the version
+		if s.Spec.Start != nil { // the coordinator keeps these
+			update.Spec.Start = s.Spec.Start
+			update.Spec.Protocol = s.Spec.Protocol
+		}
 		if !proto.Equal(update.Spec, s.Spec) {
 			t.Errorf("case %d: an update has %v", i, update.Spec)
 		}

@@ -10,7 +10,8 @@ import (
 
 func TestWhichNewJobsGetTailThresholds(t *testing.T) {
 	released := func(inputs string) federation {
-		return federation{release: &fedavg.Settings{Architecture: model.Architecture{Name: "trees"}, Inputs: inputs}}
+		return federation{
+			release: &fedavg.Settings{Architecture: model.Architecture{Name: "trees"}, Inputs: inputs}}
 	}
 	for _, c := range []struct {
 		keys   string

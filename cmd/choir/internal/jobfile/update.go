@@ -158,9 +158,9 @@ func (s *Submission) keptKeys(
 	return slices.DeleteFunc(omitted, func(key string) bool { return within(key, reset) })
 }
 
-// keep sets s.Spec to the fresh settings, with the stored values of the given keys. It skips a value
-// that conflicts with the file, such as a minimum cohort that is too small for secure aggregation,
-// and returns the keys that it kept.
+// keep sets s.Spec to the fresh settings, with the stored values of the given keys. It skips a
+// value that conflicts with the file, such as a minimum cohort that is too small for secure
+// aggregation, and returns the keys that it kept.
 func (s *Submission) keep(stored, fresh job.Description, keys []string) (kept []string, _ error) {
 	try := func(keys []string) error {
 		d := withKeys(fresh, stored, keys)

@@ -63,6 +63,9 @@ func TestRemovedKeysAndDependentKeysGetTodaysDefaults(t *testing.T) {
 		"privacy: {updates: masked, hide_among: 5}\ngoal: 7"} {
 		for _, both := range []string{"", "rounds: 7\n"} {
 			for _, files := range [][2]string{{both + keys, both}, {both, both + keys}} {
+				if strings.Contains(files[0], "masked") {
+					continue // coordinators refuse to remove masks
+				}
 				before, _, _ := submitted(t, files[0], current)
 				want, _, _ := submitted(t, files[1], current)
 				got, note := updated(t, statusOf(before), jobFile(t, files[1]), current)
@@ -81,7 +84,7 @@ func TestAnUpdateKeepsTheOtherKeys(t *testing.T) {
 		{"", "local: {epochs: 2}", "local.epochs"},
 		{"", "rounds: 7", "rounds"},
 		{"rounds: 7", "", "rounds stop_early.patience stop_early.min_gain release"},
-		{"", "architecture: {hidden: [8]}", "architecture.hidden"},
+		{"", "architecture: {name: wide-deep, hidden: [8]}", "architecture.hidden"},
 		{"", "architecture: {name: wide-deep}", ""},
 		{"", "strategy: {name: fedadam}", "strategy.name strategy.momentum"},
 		{"", "local: {steps: 5}", "local.epochs local.steps"},
