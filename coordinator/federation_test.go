@@ -20,6 +20,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/memdir"
@@ -419,7 +420,7 @@ func (f *testFederation) connect(name string, cred *seal.Credential) *grpc.Clien
 		}
 	}
 	conn, err := grpc.NewClient("passthrough:///"+address, append(rpc.ClientOptions(),
-		grpc.WithContextDialer(f.place.Dial),
+		grpc.WithContextDialer(f.place.Dial), grpc.WithChainUnaryInterceptor(pollAsCurrent),
 		grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(cred, f.root.Certificate(),
 			time.Now, cluster.ProtoGRPC, nil))))...)
 	if err != nil {
@@ -427,6 +428,17 @@ func (f *testFederation) connect(name string, cred *seal.Credential) *grpc.Clien
 	}
 	f.t.Cleanup(func() { _ = conn.Close() })
 	return conn
+}
+
+// pollAsCurrent gives the current protocol version to each poll that states none.
+func pollAsCurrent(
+	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	if poll, ok := req.(*choirv1.PollRequest); ok && poll.Protocol == 0 {
+		poll.Protocol = protocol.Current
+	}
+	return invoke(ctx, method, req, reply, conn, options...)
 }
 
 func (f *testFederation) operators() choirv1.OperatorsClient {

@@ -57,6 +57,9 @@ func (c *Coordinator) describeNodes(
 			one.Present, one.Protocol = !n.Revoked, seen.Protocol
 		} else if seen.Resting && !n.Revoked {
 			one.Resting, one.Protocol = true, seen.Protocol
+		} else if seen.Expires > 0 && seen.Protocol < protocol.Floor && !n.Revoked {
+			// A refused node backs off, and so is seldom online.
+			one.Protocol = seen.Protocol
 		}
 		for _, model := range models {
 			if !n.Revoked {

@@ -10,7 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// lead runs all jobs concurrently for as long as this coordinator is the leader.
+// lead runs all jobs concurrently for as long as this coordinator is the leader. The jobs wait
+// until the federation has adopted the protocol floor.
 func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	c.deps.Log.Info("this coordinator is now the leader", "term", term)
 	if f := c.deps.Observe.Leading; f != nil {
@@ -20,10 +21,13 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { c.reconcile(ctx) })
+	wg.Go(func() { c.negotiateProtocol(ctx) })
+	if _, err := c.replica.Wait(ctx, (*state.State).ReachedFloor); err != nil {
+		return
+	}
 	wg.Go(func() { c.expireDevices(ctx) })
 	wg.Go(func() { c.deleteSurplus(ctx) })
 	wg.Go(func() {
-		c.negotiateProtocol(ctx)
 		c.move(ctx)
 		c.rounds.BackfillWeights(ctx)
 	})

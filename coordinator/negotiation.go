@@ -19,8 +19,8 @@ const (
 	maxNegotiationInterval = 5 * time.Second
 )
 
-// negotiateProtocol adopts the newest protocol version that all voters support. It runs while this
-// coordinator is the leader, and returns once the federation uses protocol.Current.
+// negotiateProtocol adopts newer protocol versions as the voters allow; see adoptable. It runs
+// while this coordinator is the leader, and returns once the federation uses protocol.Current.
 func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 	lastReported := ""
 	for wait := minNegotiationInterval; ctx.Err() == nil; wait = min(2*wait, maxNegotiationInterval) {
@@ -28,7 +28,9 @@ func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 		if s.Speaks() >= protocol.Current {
 			return
 		}
-		newest, oldest := c.commonProtocol(ctx, s)
+		answers := c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{})
+		answers[c.cfg.Name] = c.selfStatus(s)
+		newest, oldest := adoptable(s, answers)
 		switch {
 		case s.Cluster == "":
 		case newest > s.Speaks():
@@ -37,8 +39,7 @@ func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 					Version: newest, Voters: s.RosterVersion(),
 				}}})
 			if err == nil {
-				c.deps.Log.Info("switched to a newer protocol, which all coordinators support",
-					"protocol", newest)
+				c.deps.Log.Info("switched to a newer protocol", "protocol", newest)
 				continue
 			}
 		case wait == maxNegotiationInterval && lastReported != oldest:
@@ -50,25 +51,32 @@ func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 	}
 }
 
-// commonProtocol queries all coordinators for their protocol versions. It returns the newest
-// version that all of them support, and the name of a coordinator that prevents the use of a newer
-// one.
-func (c *Coordinator) commonProtocol(
-	ctx context.Context, s *state.State,
+// adoptable returns the newest protocol version that the federation may adopt, given the answers of
+// the voters that respond. It also names a voter that prevents a newer version.
+//
+// A version above the floor needs every voter, so that a rolling upgrade locks nobody out. The
+// floor needs only a majority, because the federation cannot train without it and one lost voter
+// must not stop it permanently. The result is 0 while a responding voter is below the floor.
+func adoptable(
+	s *state.State, answers map[string]*choirv1.PresenceReply,
 ) (newest uint32, oldest string) {
 	newest = protocol.Current
-	answers := c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{})
+	responding := 0
 	for _, v := range s.Coordinators {
-		if v.Name == c.cfg.Name {
-			continue
+		speaks := uint32(protocol.Floor)
+		name := v.Name + " (not responding)"
+		if reply, ok := answers[v.Name]; ok {
+			responding++
+			speaks = protocol.Of(reply.Protocol)
+			name = v.Name
 		}
-		reply, ok := answers[v.Name]
-		if !ok {
-			return protocol.Oldest, v.Name + " (not responding)"
+		if speaks < newest {
+			newest = speaks
+			oldest = name
 		}
-		if speaks := protocol.Of(reply.Protocol); speaks < newest {
-			newest, oldest = speaks, v.Name
-		}
+	}
+	if newest < protocol.Floor || responding < s.Majority() {
+		return 0, oldest
 	}
 	return newest, oldest
 }

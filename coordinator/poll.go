@@ -37,6 +37,10 @@ func (c nodesService) Poll(
 	}
 	c.presence.NoteCondition(ctx, node, req)
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
+	// Refuse an old node only after recording its poll, so that the status can name it.
+	if err := checkNodeFloor(node, protocol.Of(req.Protocol)); err != nil {
+		return nil, err
+	}
 	c.canaries.Record(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
 		// The node has declined some tasks. First store any error output from its external trainer,
@@ -272,7 +276,7 @@ func (c nodesService) task(
 	for _, name := range leastRecentlyServed(s.Jobs, finished) {
 		j := s.Jobs[name]
 		r := j.Active()
-		if j.Ended() || r == nil || !r.Wants(node) {
+		if j.Ended() || r == nil || r.BelowFloor() || !r.Wants(node) {
 			continue
 		}
 		done := func(k *choirv1.RoundKey) bool { return k.GetJob() == name && !isLaterAttempt(r, k) }

@@ -10,7 +10,6 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/platform/pause"
-	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -89,7 +88,7 @@ func (c *Coordinator) resign(s *state.State) []byte {
 func (c operatorsService) resignation(
 	ctx context.Context, s *state.State, leaving string,
 ) ([]byte, error) {
-	if !protocol.RosterChain.In(s.Speaks()) {
+	if !s.ChainsRosters() {
 		if len(s.Coordinators)-1 < s.Majority() {
 			return nil, errors.New("nodes would not trust a roster signed only by the remaining " +
 				"coordinator; first upgrade both coordinators, or add a third one")

@@ -163,10 +163,13 @@ func (c *Coordinator) authoriseStream(
 }
 
 // requireFresh rejects a call if this coordinator's state may be too far out of date for the
-// method. The check may wait for new log entries to be applied. These entries could revoke the
-// caller, so requireFresh then checks the caller's membership again.
+// method, or is below the protocol floor. The checks may wait for new log entries to be applied.
+// These entries could revoke the caller, so requireFresh then checks the caller's membership again.
 func (c *Coordinator) requireFresh(ctx context.Context, method string) error {
 	if err := c.freshness.require(ctx, calls[method].fresh); err != nil {
+		return err
+	}
+	if err := c.requireFloor(ctx, method); err != nil {
 		return err
 	}
 	id := caller(ctx)

@@ -32,6 +32,12 @@ func (c peersService) Propose(
 	if err := checkProposal(caller(ctx), c.replica.State().Cluster, req.Command); err != nil {
 		return nil, status.Errorf(codes.PermissionDenied, "propose: %v", err)
 	}
+	// An older coordinator does not hold its commands back until the floor is adopted.
+	if cmd, err := state.DecodeCommand(req.Command); err == nil {
+		if err := c.replica.State().MayPropose(cmd); err != nil {
+			return nil, status.Errorf(codes.Unavailable, "propose: %v", err)
+		}
+	}
 	index, err := c.replica.Propose(ctx, req.Command)
 	reply := &choirv1.ProposeReply{Index: index}
 	var refused *cluster.RefusedError

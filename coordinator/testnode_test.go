@@ -31,7 +31,7 @@ type testNode struct {
 	done *choirv1.RoundKey
 
 	blind  bool   // the node has no validation examples
-	speaks uint32 // protocol version; 0 means that it sends none, like older nodes
+	speaks uint32 // protocol version; 0 means protocol.Current
 }
 
 func enrolment(token *seal.Token, name string, key ed25519.PrivateKey) *choirv1.EnrolRequest {

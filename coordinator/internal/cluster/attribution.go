@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 
-	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -25,7 +24,7 @@ func WithPerson(ctx context.Context, person seal.Identity) context.Context {
 // old to record authors.
 func (p *Proposer) attribute(ctx context.Context, cmd *choirv1.Command) {
 	person, ok := ctx.Value(personKey{}).(seal.Identity)
-	if !ok || !protocol.Attribution.In(p.Replica.State().Speaks()) {
+	if !ok || !p.Replica.State().RecordsAuthors() {
 		return
 	}
 	key, certificate := seal.KeyFingerprint(person.Key), sha256.Sum256(person.Certificate.Raw)

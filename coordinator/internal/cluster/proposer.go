@@ -32,6 +32,9 @@ type Proposer struct {
 // this replica has applied it. A *RefusedError means that state.Apply rejected the command. After
 // any other error the outcome is unknown: check the state to see whether the command was committed.
 func (p *Proposer) Propose(ctx context.Context, cmd *choirv1.Command) error {
+	if err := p.Replica.State().MayPropose(cmd); err != nil {
+		return err
+	}
 	p.attribute(ctx, cmd)
 	b, err := state.Encode(cmd)
 	if err != nil {
@@ -64,7 +67,8 @@ func (p *Proposer) Commit(
 		if IsRefusal(err) && unknown && done != nil && done(p.Replica.State()) {
 			return nil
 		}
-		unknown = unknown || err != nil && !errors.Is(err, ErrNotLeader)
+		unsent := errors.Is(err, ErrNotLeader) || errors.Is(err, state.ErrBelowFloor)
+		unknown = unknown || err != nil && !unsent
 		return err
 	})
 }

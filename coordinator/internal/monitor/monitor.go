@@ -107,6 +107,7 @@ func Assess(facts Facts) *Report {
 	a.checkCluster()
 	a.checkRestores()
 	a.checkColumns()
+	a.checkFloor()
 	a.checkNodes()
 	a.checkNeverStarted()
 	out.RegroupPlan = a.checkMembership()

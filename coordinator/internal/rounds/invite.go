@@ -274,13 +274,13 @@ func (rs *Rounds) survey(
 	return rs.Survey(ctx, s, j, within)
 }
 
-// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job. An
-// absent node has version 0 and passes the check.
+// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job. Every
+// job needs at least the floor. An absent node has version 0 and passes the check.
 func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
-	if speaks == 0 || speaks >= protocol.Of(spec.Protocol) {
+	needs := max(spec.Protocol, protocol.Floor)
+	if speaks == 0 || speaks >= needs {
 		return nil
 	}
 	return fmt.Errorf("the node supports protocol version %d, but the job needs protocol version "+
-		"%d; upgrade choir on the node", speaks,
-		spec.Protocol)
+		"%d; upgrade choir on the node", speaks, needs)
 }

@@ -33,6 +33,8 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		var err error
 		tooLarge := rs.Memory.Fits(j)
 		switch _, _, more := j.Next(spec); {
+		case j.Active() != nil && j.Active().BelowFloor():
+			err = abandonf("the round began before the coordinators were upgraded")
 		case rs.updateIsDue(ctx, rs.Replica.State(), j):
 			err = rs.ProposeAsLeader(ctx, state.BeginUpdate(job, rs.Config.Now().UnixMilli(), term))
 		case j.Wakes > 0:

@@ -1,0 +1,34 @@
+package monitor
+
+import (
+	"fmt"
+
+	"choir.example/internal/present/overview"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// checkFloor raises alerts for the coordinators and nodes whose protocol version is below the
+// floor. Version 0 means that the version is unknown.
+func (a *assessor) checkFloor() {
+	tooOld := func(version uint32) bool { return version > 0 && version < protocol.Floor }
+	problem := fmt.Sprintf("choir is too old for this federation, which requires protocol version %d",
+		protocol.Floor)
+	for _, r := range a.Replicas {
+		if tooOld(r.Protocol) {
+			a.add(&choirv1.Concern{Kind: overview.Coordinator, Critical: !a.State.ReachedFloor(),
+				Text: "coordinator " + r.Name + ": " + problem, Cure: "upgrade choir on " + r.Name})
+		}
+	}
+	var nodes []string
+	for _, n := range a.Nodes {
+		if tooOld(n.Protocol) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	if len(nodes) > 0 {
+		a.add(&choirv1.Concern{Kind: overview.Excluded, Critical: 2*len(nodes) > len(a.Nodes),
+			Text: overview.Nodes(nodes) + ": " + problem,
+			Cure: "upgrade choir on the node; until then, it gets no tasks and no releases"}, nodes...)
+	}
+}
