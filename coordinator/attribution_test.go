@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -69,7 +68,6 @@ var actOf = map[string]audit.Record{
 func TestEveryCallThatChangesSomethingNamesItsPerson(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
-		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		c, tokens := f.member("c1"), 0
 		token := func() *choirv1.Command {
 			tokens++

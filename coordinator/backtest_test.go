@@ -11,8 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An older node's update would lack the counts or the scorecards, and so be rejected.
-func TestBaselineCountsNeedNewNodes(t *testing.T) {
+func TestEvaluationsAskForBaselines(t *testing.T) {
 	t.Parallel()
 	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},
@@ -20,33 +19,28 @@ func TestBaselineCountsNeedNewNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for speaks, want := range map[uint32]bool{protocol.V4: false, protocol.V5: true,
-		protocol.V6: true} {
-		synctest.Test(t, func(t *testing.T) {
-			f := startFederation(t, 1)
-			nodes := f.enrol("a", "b")
-			f.wait("c1", "protocol 6", func(s *state.State) bool { return s.Speaks() >= protocol.V6 })
-			nodes[0].speaks, nodes[1].speaks = protocol.V6, speaks
-			spec := testJob(t, 1)
-			spec.Schema, spec.MinimumCohort, spec.Protocol = schema.Encode(), 2, protocol.V2
-			f.submit(spec)
-			for range 2 {
-				for i, task := range f.tasks(nodes) {
-					nodes[i].blind = true
-					p := nodes[i].payload(task, 1000)
-					if task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
-						p.Scalars = schemas.Collect(schema, nodes[i].rows)
-					}
-					nodes[i].deliver("c1", task, p)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		nodes := f.enrol("a", "b")
+		spec := testJob(t, 1)
+		spec.Schema, spec.MinimumCohort, spec.Protocol = schema.Encode(), 2, protocol.Floor
+		f.submit(spec)
+		for range 2 {
+			for i, task := range f.tasks(nodes) {
+				nodes[i].blind = true
+				p := nodes[i].payload(task, 1000)
+				if task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
+					p.Scalars = schemas.Collect(schema, nodes[i].rows)
 				}
+				nodes[i].deliver("c1", task, p)
 			}
-			if task := f.tasks(nodes)[0]; len(task.Reviewed) == 0 || task.BaselineCounts != want ||
-				task.Scorecards != (speaks == protocol.V6) {
-				t.Errorf("with a node of protocol %d: review %v, counts %v, scorecards %v", speaks,
-					task.Reviewed, task.BaselineCounts, task.Scorecards)
-			}
-		})
-	}
+		}
+		if task := f.tasks(nodes)[0]; len(task.Reviewed) == 0 || !task.BaselineCounts ||
+			!task.Scorecards {
+			t.Errorf("review %v, counts %v, scorecards %v", task.Reviewed, task.BaselineCounts,
+				task.Scorecards)
+		}
+	})
 }
 
 // Other clients may send a backtest that choir's own would have dropped or refused.
@@ -54,7 +48,6 @@ func TestBacktestsOfOtherClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
-		f.wait("c1", "protocol 5", func(s *state.State) bool { return s.Speaks() >= protocol.V5 })
 		submit := func(name string, spec *choirv1.JobSpec, metric string) error {
 			spec.Name = name
 			_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec,

@@ -20,7 +20,7 @@ func TestPackedAndWholeBytesAddUp(t *testing.T) {
 		f.agreed()
 		nodes := f.enrol("a", "b")
 		for _, n := range nodes {
-			n.speaks = protocol.V3
+			n.speaks = protocol.Floor
 		}
 		f.submit(algorithmJob(t, 1, fedavg.Settings{Compression: fedavg.Compression{Bits: 4}}))
 		f.statistics(nodes)

@@ -94,16 +94,15 @@ type Coordinator struct {
 	removedKeys  removedKeys
 
 	// Peer coordinators and the replicated log.
-	wire         *cluster.Wire
-	replica      *cluster.Replica
-	members      *cluster.Members
-	peers        *cluster.Peers
-	proposer     *cluster.Proposer
-	freshness    *freshnessChecker
-	handover     *handover
-	attester     *attester
-	roster       atomic.Pointer[signedRoster] // newest roster signed by a majority
-	rosterOffers rosterOffers
+	wire      *cluster.Wire
+	replica   *cluster.Replica
+	members   *cluster.Members
+	peers     *cluster.Peers
+	proposer  *cluster.Proposer
+	freshness *freshnessChecker
+	handover  *handover
+	attester  *attester
+	roster    atomic.Pointer[signedRoster] // newest roster signed by a majority
 	// laterRestore is true once this coordinator has warned that a node rejects the federation's
 	// restore from a backup. The warning is logged only once. Restores are numbered, and a node
 	// rejects one if it has already seen another with the same or a higher number.

@@ -59,7 +59,7 @@ func TestTrainingEndsWithoutGain(t *testing.T) {
 		spec := testJob(t, 1000)
 		spec.Patience, spec.MinGainPpm, spec.BudgetRounds, spec.Protocol = 1, 1000, 7, protocol.V3
 		n := f.enrol("a")[0]
-		n.speaks = protocol.V3
+		n.speaks = protocol.Floor
 		defer n.busy()()
 		f.agreed()
 		f.submit(spec)

@@ -57,7 +57,7 @@ func (c *Coordinator) describeNodes(
 			one.Present, one.Protocol = !n.Revoked, seen.Protocol
 		} else if seen.Resting && !n.Revoked {
 			one.Resting, one.Protocol = true, seen.Protocol
-		} else if seen.Expires > 0 && seen.Protocol < protocol.Floor && !n.Revoked {
+		} else if seen.Protocol < protocol.Floor && !n.Revoked {
 			// A refused node backs off, and so is seldom online.
 			one.Protocol = seen.Protocol
 		}
@@ -103,7 +103,7 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 		u.State = rollout.Unused
 	case len(n.Report.GetOnlyModels()) > 0 && !slices.Contains(n.Report.OnlyModels, model):
 		u.State, u.Reason = rollout.Unused, "is configured to serve other models only"
-	case (n.Present || n.Resting) && protocol.Of(due.Protocol) > n.Protocol:
+	case (n.Present || n.Resting) && n.Protocol > 0 && due.Protocol > n.Protocol:
 		u.State, u.Reason = rollout.Blocked, "its version of choir is too old for this release; "+
 			"upgrade the node"
 	case !known:

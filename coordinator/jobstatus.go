@@ -246,16 +246,16 @@ func (c *Coordinator) statuses(
 		}
 		why := reasonpb.Of(status)
 		if rounds.HasWork(j) || len(jobs) == 1 {
-			all := c.rounds.Survey(ctx, s, j, rounds.SeenWindow(spec))
+			all := c.presence.Survey(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
 			status.Notes = append(status.Notes, rounds.WithoutSet(s, j, all, status.LeftOut)...)
-			status.Notes = append(status.Notes, rounds.WhyUnplanned(s, j, all)...)
+			status.Notes = append(status.Notes, rounds.WhyUnplanned(s, j)...)
 			why = reasonpb.Of(status)
 			if rounds.WaitsForNodes(j) {
 				why = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
-			held := cmp.Or(c.rounds.WhyHeldByUpdate(ctx, s, j), c.rounds.WhyNoQuorum(ctx, s, j))
+			held := cmp.Or(c.rounds.WhyHeldByUpdate(s, j), c.rounds.WhyNoQuorum(ctx, s, j))
 			why = cmp.Or(reasons.Plain(held), c.rounds.WhyAwaitsSets(ctx, s, j), why)
 		}
 		why = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), why)

@@ -90,7 +90,7 @@ func (c *Coordinator) update(
 		return nil, rpcError("the job was updated, but the changes cannot be listed", err)
 	}
 	update.Repeated = repeated
-	update.Immediate = c.withNextRun(ctx, c.replica.State(), name, immediate)
+	update.Immediate = c.withNextRun(c.replica.State(), name, immediate)
 	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
 	// The updated job may now invite additional nodes, so repeat the privacy check for jobs that
 	// are neither private nor masked. Coordinators could subtract such a job's results from another

@@ -33,7 +33,7 @@ func (c *Coordinator) previewUpdate(
 	if err != nil {
 		return nil, rpcError(doing, err)
 	}
-	update.Repeated, update.Immediate = repeated, c.withNextRun(ctx, s, j.Name, immediate)
+	update.Repeated, update.Immediate = repeated, c.withNextRun(s, j.Name, immediate)
 	return &choirv1.SubmitJobReply{Name: j.Name, Update: update}, nil
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -37,11 +36,6 @@ func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob)
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument,
 			"submit job: %v; list fewer values in the job's where setting", err)
-	}
-	if speaks := c.replica.State().Speaks(); !protocol.LargeJobs.In(speaks) {
-		return status.Errorf(codes.FailedPrecondition, "submit job: a schema of %d bytes requires "+
-			"protocol version %d, but the coordinators use protocol version %d; upgrade all coordinators",
-			len(schema), protocol.LargeJobs.Version(), speaks)
 	}
 	if _, err := c.rounds.StoreBlob(ctx, schema); err != nil {
 		return rpcError("submit job", err)

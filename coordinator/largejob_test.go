@@ -21,7 +21,6 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
 		m := f.member("c1")
-		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		for name, size := range map[string]int{"small": 63 << 10, "large": 64 << 10} {
 			spec := testJob(t, 1)
 			schema, err := schemas.ParseSchema(spec.Schema)

@@ -185,9 +185,11 @@ func TestGuardBrokenNodes(t *testing.T) {
 func TestGuardPinsSurviveANewcomer(t *testing.T) {
 	withMaskedFleet(t, 1, 6, func(t *testing.T, f *maskedFleet) {
 		pin(f.nodes[:3]...)
-		f.nodes[4].demand.HideAmong, f.nodes[5].speaks = 9, protocol.V2
+		f.nodes[4].demand.HideAmong, f.nodes[5].speaks = 9, protocol.Floor
 		f.nodes[0].validates = true
-		f.begin(maskedJob(t, 1, logistic))
+		spec := maskedJob(t, 1, logistic)
+		spec.Protocol = protocol.Current
+		f.begin(spec)
 		f.sums(f.finished(), 1, f.nodes[:4])
 		job := f.jobStatus("job")
 		if g := job.Rounds[1].Masking.Groups[0]; g.Threshold != 4 || g.Colluders != 2 {

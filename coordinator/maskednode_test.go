@@ -95,7 +95,6 @@ func withMaskedFleet(t *testing.T, coordinators, nodes int, test func(*testing.T
 	synctest.Test(t, func(t *testing.T) {
 		f := &maskedFleet{testFederation: startFederation(t, coordinators),
 			held: map[sentBy]*updatecodec.PendingUpdate{}, ended: map[sentBy]string{}}
-		f.wait(f.leader(), "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		var names []string
 		for i := range nodes {
 			names = append(names, fmt.Sprintf("n%02d", i))

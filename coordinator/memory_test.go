@@ -7,7 +7,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -66,7 +65,6 @@ func TestJobTooLargeAfterARestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
-		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		nodes := f.enrol("n1")
 		f.submit(testJob(t, 1, 1000, 1000))
 		f.tasks(nodes)

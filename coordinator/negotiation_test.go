@@ -34,9 +34,7 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 		f.agreed()
 		nodes := f.enrol("a", "b", "old")
 		young, old := nodes[:2], nodes[2]
-		for _, n := range young {
-			n.speaks = protocol.V2
-		}
+		old.speaks = protocol.Floor
 		ask := func(n *testNode) *choirv1.PollReply {
 			t.Helper()
 			reply, err := n.at(f.leader()).Poll(f.ctx(),
@@ -48,11 +46,11 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 		}
 		ask(old) // the old node is present
 		spec := testJob(t, 1)
-		spec.Protocol, spec.MinimumCohort = protocol.V2, 2
+		spec.Protocol, spec.MinimumCohort = protocol.Current, 2
 		f.submit(spec)
 		f.statistics(young)
 		for i, task := range f.tasks(young) {
-			if task.Protocol != protocol.V2 {
+			if task.Protocol != protocol.Current {
 				t.Errorf("the task wants an update of protocol %d", task.Protocol)
 			}
 			p := young[i].payload(task, 1)
@@ -70,8 +68,8 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := "the node supports protocol version 1, but the job needs protocol version 2; " +
-			"upgrade choir on the node"
+		want := fmt.Sprintf("the node supports protocol version %d, but the job needs protocol "+
+			"version %d; upgrade choir on the node", protocol.Floor, protocol.Current)
 		if len(job.LeftOut) != 1 || job.LeftOut[0].Node != "old" || job.LeftOut[0].Reason != want {
 			t.Errorf("left out: %v", job.LeftOut)
 		}
@@ -95,16 +93,14 @@ func TestNodeThatBecameTooOldDeclines(t *testing.T) {
 		f := startFederation(t, 1)
 		f.agreed()
 		nodes := f.enrol("a", "b")
-		for _, n := range nodes {
-			n.speaks = protocol.V2
-		}
 		spec := testJob(t, 1)
-		spec.Protocol = protocol.V2
+		spec.Protocol = protocol.Current
 		f.submit(spec)
 		f.statistics(nodes)
 		tasks := f.tasks(nodes)
 		nodes[0].answer("c1", tasks[0], 1)
-		reply, err := nodes[1].at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1})
+		reply, err := nodes[1].at("c1").Poll(f.ctx(),
+			&choirv1.PollRequest{Roster: 1, Protocol: protocol.Floor})
 		if err != nil || reply.Task != nil {
 			t.Fatalf("got %v, %v", reply, err)
 		}

@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// This file reports which protocol versions the nodes support. Clients need to know this before
-// they submit a job, because a job's default settings depend on those versions.
+// This file reports which nodes are too old for a protocol version, so that a client can name the
+// nodes that a job would leave out.
 
 // maxOlderNodeNames is the maximum number of outdated nodes that a status lists by name.
 const maxOlderNodeNames = 3
@@ -35,16 +35,16 @@ func (c *Coordinator) addOlderNodes(ctx context.Context, than uint32, out *choir
 		_, _ = c.replica.Wait(within, func(s *state.State) bool { return s.Speaks() >= protocol.Current })
 	}
 	s := c.replica.State()
-	older, _ := c.olderNodes(ctx, s, cmp.Or(than, protocol.Current))
+	older := c.olderNodes(ctx, s, cmp.Or(than, protocol.Current))
 	out.Protocol, out.OlderCount = s.Speaks(), uint32(len(older))
 	out.OlderNodes = older[:min(len(older), maxOlderNodeNames)]
 }
 
 // olderNodes returns the enrolled nodes whose last known protocol version is below the given
-// version. It also returns the lowest of their versions, or 0 if there are no such nodes.
+// version.
 func (c *Coordinator) olderNodes(
 	ctx context.Context, s *state.State, than uint32,
-) (names []string, oldest uint32) {
+) (names []string) {
 	all := c.presence.Fleet(ctx, s)
 	for _, name := range s.NodeNames() {
 		n, one := s.Nodes[name], all[name]
@@ -56,12 +56,11 @@ func (c *Coordinator) olderNodes(
 		if one.Expires == 0 {
 			older = n.Spent > 0 || one.Restored
 		}
-		speaks := protocol.Of(one.Protocol)
 		if older && !n.Revoked {
-			names, oldest = append(names, name), min(cmp.Or(oldest, speaks), speaks)
+			names = append(names, name)
 		}
 	}
-	return names, oldest
+	return names
 }
 
 // algorithmOf returns a release's architecture and inputs as encoded algorithm settings. It

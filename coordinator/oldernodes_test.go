@@ -36,7 +36,7 @@ func TestStatusNamesOlderNodes(t *testing.T) {
 		}
 		check()
 		poll(nodes[0], protocol.Current)
-		poll(nodes[1], protocol.V2)
+		poll(nodes[1], protocol.Floor)
 		check("old")
 		if err := f.member("c1").presence.Save(); err != nil {
 			t.Fatal(err)
@@ -44,9 +44,7 @@ func TestStatusNamesOlderNodes(t *testing.T) {
 		f.restart(f.kill("c1"))
 		f.wait("c1", "the log", func(s *state.State) bool { return len(s.Nodes) == 3 })
 		check("old")
-		poll(nodes[1], protocol.V3)
-		check("old")
-		than = protocol.V3
+		than = protocol.Floor
 		check()
 		than = 0
 		poll(nodes[1], protocol.Current)

@@ -41,7 +41,6 @@ func (f *testFederation) checkBundle() {
 func TestOrdersWithALyingCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)
-		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		rel, nodes, liar := f.released(), f.enrol("b", "c", "d", "e", "f", "g"), f.member("c2")
 		ada, gone := f.certify(seal.RoleOperator, "ada"), f.certify(seal.RoleOperator, "ada")
 		if _, err := f.operators().RevokePerson(f.ctx(),
@@ -100,7 +99,6 @@ func TestOrdersWithALyingCoordinator(t *testing.T) {
 func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
-		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		node, ada := f.enrol("a")[0], f.certify(seal.RoleOperator, "ada")
 		train := func(name string, rounds int) *state.State {
 			spec := testJob(t, 1)
@@ -130,6 +128,7 @@ func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
 // get a release that they can read. The other nodes end up with the newest model that they are
 // allowed to have.
 func TestRecallMovesOlderNodes(t *testing.T) {
+	const old, now = protocol.Floor, protocol.Current
 	for _, c := range []struct {
 		name      string
 		protocols []uint32 // protocols of releases 1, 2, ...
@@ -137,12 +136,13 @@ func TestRecallMovesOlderNodes(t *testing.T) {
 		speaks    []uint32 // protocols of the nodes
 		want      string   // for each node, the release whose model it is offered, or 0 for none
 	}{
-		{"all read the replacement", []uint32{1, 1}, 2, []uint32{1, 2, 3}, "[1 1 1] 3 releases"},
-		{"the replacement is too new", []uint32{1, 3, 1}, 3, []uint32{1, 2, 3}, "[1 1 2] 5 releases"},
-		{"the successor is too new", []uint32{1, 2, 3}, 2, []uint32{2, 3}, "[1 3] 5 releases"},
-		{"no node is older", []uint32{1, 2, 3}, 2, []uint32{3}, "[3] 3 releases"},
-		{"only newer nodes had it", []uint32{1, 3, 3}, 2, []uint32{2, 3}, "[1 3] 3 releases"},
-		{"nothing is old enough", []uint32{3, 1}, 2, []uint32{2, 3}, "[0 1] 3 releases"},
+		{"all read the replacement", []uint32{old, old}, 2, []uint32{old, now}, "[1 1] 3 releases"},
+		{"the replacement is too new", []uint32{old, now, old}, 3, []uint32{old, now},
+			"[1 2] 5 releases"},
+		{"the successor is too new", []uint32{old, old, now}, 2, []uint32{old, now}, "[1 3] 5 releases"},
+		{"no node is older", []uint32{old, old, now}, 2, []uint32{now}, "[3] 3 releases"},
+		{"only newer nodes had it", []uint32{old, now, now}, 2, []uint32{old, now}, "[1 3] 3 releases"},
+		{"nothing is old enough", []uint32{now, old}, 2, []uint32{old, now}, "[0 1] 3 releases"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -181,15 +181,12 @@ func TestRecallMovesOlderNodes(t *testing.T) {
 // releaseFor creates one release of the model "toy" for each protocol, each with different
 // parameters.
 func (f *testFederation) releaseFor(protocols []uint32) {
-	f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 	node := f.enrol("a")[0]
 	node.speaks = protocol.Current
 	for i, speaks := range protocols {
 		spec := testJob(f.t, 1)
 		spec.Name = fmt.Sprint("job", i)
-		if speaks > protocol.V1 {
-			spec.Protocol = speaks
-		}
+		spec.Protocol = speaks
 		f.submit(spec)
 		for range 3 {
 			task := node.poll("c1")
@@ -205,10 +202,7 @@ func (f *testFederation) releaseFor(protocols []uint32) {
 
 // offered polls, and returns the release whose model the node is offered, or 0.
 func (n *testNode) offered() uint64 {
-	req := &choirv1.PollRequest{Roster: 1}
-	if n.speaks > protocol.V1 {
-		req.Protocol = n.speaks
-	}
+	req := &choirv1.PollRequest{Roster: 1, Protocol: n.speaks}
 	reply, err := n.at("c1").Poll(n.f.ctx(), req)
 	if err != nil {
 		n.f.t.Fatal(err)

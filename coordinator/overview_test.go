@@ -95,7 +95,6 @@ func TestANodeThatNeverStartsIsExcluded(t *testing.T) {
 		f := startFederation(t, 1)
 		nodes := f.enrol("a", "b")
 		a, c1 := nodes[0], f.member("c1")
-		f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
 		wantExcluded := func(want ...string) {
 			t.Helper()
 			var got []string

@@ -31,16 +31,18 @@ func (c nodesService) Poll(
 ) (*choirv1.PollReply, error) {
 	node := caller(ctx).Name
 	defer c.presence.BeginPoll(ctx, node, req)()
+	expires := caller(ctx).Certificate.NotAfter
+	if err := checkNodeFloor(node, protocol.Of(req.Protocol)); err != nil {
+		// Record the refused poll, so that the status can name the node.
+		c.presence.NoteReport(ctx, node, req.Report, expires)
+		return nil, err
+	}
 	if device.IsName(node) {
 		// A device's live metrics and value proposals would describe one person.
 		req.Condition, req.Serving = nil, nil
 	}
 	c.presence.NoteCondition(ctx, node, req)
-	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
-	// Refuse an old node only after recording its poll, so that the status can name it.
-	if err := checkNodeFloor(node, protocol.Of(req.Protocol)); err != nil {
-		return nil, err
-	}
+	c.presence.NoteReport(ctx, node, req.Report, expires)
 	c.canaries.Record(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
 		// The node has declined some tasks. First store any error output from its external trainer,
@@ -111,13 +113,14 @@ func (c nodesService) Poll(
 func (c nodesService) pollReply(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
-	reply := &choirv1.PollReply{Releases: newerReleases(s, node, req.Versions,
-		protocol.Of(req.Protocol)),
+	reply := &choirv1.PollReply{Releases: newerReleases(s, node, req.Versions, req.Protocol),
 		Over: req.Working != nil && isClosedTo(s, attempt.Of(req.Working.Key), node)}
-	roster := c.offerRoster(node, req, reply)
-	if protocol.Orders.In(req.Protocol) {
-		reply.Orders = orderSummary(s.Orders, node, s.Speaks())
+	reply.TimeMs = c.deps.Now().UnixMilli()
+	if r := c.roster.Load(); r != nil && r.Version > req.Roster {
+		reply.Roster = r.encoded
 	}
+	roster := len(reply.Roster) > 0
+	reply.Orders = orderSummary(s.Orders, node, s.Speaks())
 	orders := reply.Orders.GetLast() > req.LastOrder
 	if reply.Task, err = c.taskFor(s, node, req); err != nil {
 		return nil, err
@@ -258,7 +261,7 @@ func (c nodesService) taskFor(
 	if req.Resting || req.Leaving || req.Working != nil {
 		return nil, nil
 	}
-	return c.task(s, node, protocol.Of(req.Protocol), append(req.Finished, req.Done))
+	return c.task(s, node, req.Protocol, append(req.Finished, req.Done))
 }
 
 // task returns the node's next task, or nil if there is none. An open round is a task for the node
@@ -284,18 +287,12 @@ func (c nodesService) task(
 			continue
 		}
 		t := rounds.TaskOf(s, j, r)
-		if err := cmp.Or(rounds.CheckProtocol(t.Job, speaks), rounds.CheckPlan(j, speaks)); err != nil {
+		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
 			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}
-		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
-		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.IsGrouped(r)
-		// For a tree model, nodes normally download only the changes since the previous round. This
-		// node or round uses a protocol that is too old for that, so the node must download the
-		// whole model.
-		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model {
-			t.Shadowed = false
-		}
+		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key)
+		t.Protocol, t.Grouped = min(speaks, r.Protocol), rounds.IsGrouped(r)
 		if r.Masks != nil && !device.IsName(node) {
 			t.LastReplacement = lastReplacement(s).Index
 		}

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -411,6 +412,7 @@ func TestCancelledPollKeepsTheNewerStatus(t *testing.T) {
 				f.enrol("a")
 				service := nodesService{Coordinator: f.member("c1").Coordinator}
 				ctx, cancel := callFrom(f.ctx(), "a")
+				c.answered.Protocol, c.cancelled.Protocol = protocol.Current, protocol.Current
 				_, err := service.Poll(ctx, c.answered)
 				cancel()
 				if err != nil {
@@ -436,6 +438,7 @@ func TestCancelledPollDoesNotMarkTheNodeBusy(t *testing.T) {
 		service := nodesService{Coordinator: f.member("c1").Coordinator}
 		ctx, cancel := callFrom(f.ctx(), "a")
 		check := func(what string, req *choirv1.PollRequest, want string) {
+			req.Protocol = protocol.Current
 			if _, err := service.Poll(ctx, req); err != nil && ctx.Err() == nil {
 				t.Fatal(err)
 			}

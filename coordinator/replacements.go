@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"encoding/binary"
-	"slices"
 
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -11,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 )
 
 // maxReplacements limits the proofs in one reply, so that it fits a slow connection.
@@ -45,25 +43,6 @@ func (c replacementsService) List(
 		}
 	}
 	return reply, nil
-}
-
-// canReplace reports whether the coordinators and the other members of a node's fixed sets are new
-// enough to accept its successor. An older member would decline every round of its set.
-func (c *Coordinator) canReplace(ctx context.Context, s *state.State, node string) bool {
-	all := c.presence.Fleet(ctx, s)
-	isOlder := func(peer string) bool {
-		polled := all[peer].Expires != 0 // restored coordinators do not know the versions yet
-		return peer != node && !s.Nodes[peer].Revoked && polled &&
-			!protocol.KeyReplacements.In(all[peer].Protocol)
-	}
-	for _, j := range s.Jobs {
-		for _, set := range j.Fixed {
-			if slices.Contains(set, node) && slices.ContainsFunc(set, isOlder) {
-				return false
-			}
-		}
-	}
-	return protocol.KeyReplacements.In(s.Speaks())
 }
 
 // lastReplacement returns the newest key replacement, or zero if there is none.

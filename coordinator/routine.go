@@ -2,13 +2,11 @@ package coordinator
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"time"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/timetable"
-	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -17,13 +15,13 @@ import (
 )
 
 // routineOf validates a request's routine and adds its start times. It returns nil if there is
-// none. Coordinators that cannot store a routine yet drop keep_releases, but refuse `at`.
+// none.
 func (c *Coordinator) routineOf(req *choirv1.SubmitJobRequest) (*choirv1.JobRoutine, error) {
 	r := req.Routine
 	if j := c.replica.State().Jobs[req.Spec.Name]; r == nil && j != nil { // from an older client
 		r = &choirv1.JobRoutine{At: j.Routine.At, KeepReleases: j.Routine.KeepReleases}
 	}
-	if r == nil || r.At == "" && !protocol.Routines.In(c.replica.State().Speaks()) {
+	if r == nil {
 		return nil, nil
 	}
 	starts, err := timetable.New(r.At, c.deps.Now())
@@ -61,12 +59,12 @@ func (c *Coordinator) routineChange(
 
 // withNextRun adds the time of a job's next run in s to a change of `at`.
 func (c *Coordinator) withNextRun(
-	ctx context.Context, s *state.State, job string, changes []*choirv1.JobChange,
+	s *state.State, job string, changes []*choirv1.JobChange,
 ) []*choirv1.JobChange {
 	if len(changes) == 0 || changes[0].Key != "at" || s.Jobs[job] == nil {
 		return changes
 	}
-	if next := c.rounds.NextRun(ctx, s, s.Jobs[job]); next > 0 {
+	if next := c.rounds.NextRun(s, s.Jobs[job]); next > 0 {
 		changes[0].How += "; next run at " + time.UnixMilli(next).UTC().Format("2006-01-02 15:04 MST")
 	}
 	return changes

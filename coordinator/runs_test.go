@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,9 +24,8 @@ func withPlannedJob(t *testing.T, test func(*testing.T, plannedJob)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
-		f.wait("c1", "protocol 4", func(s *state.State) bool { return s.Speaks() >= protocol.V4 })
 		j := plannedJob{f, f.enrol("a")[0]}
-		j.node.speaks = protocol.V4
+		j.node.speaks = protocol.Floor
 		test(t, j)
 		f.checkBundle()
 	})
@@ -164,31 +162,5 @@ func TestTrialAfterACanary(t *testing.T) {
 			all[2].Canary != all[1].Canary || all[2].Canary.After != 1 {
 			t.Errorf("releases %+v", all)
 		}
-	})
-}
-
-// While an older node participates, the job keeps the default (zero) plan. The older node gets no
-// task of a run with any other plan.
-func TestPlansWaitForOlderNodes(t *testing.T) {
-	withPlannedJob(t, func(t *testing.T, j plannedJob) {
-		j.node.speaks = protocol.V3
-		j.submitDaily(testJob(t, 1))
-		j.run(true)
-		j.tomorrow()
-		if task := j.run(true)[0]; task.Began != 0 {
-			t.Errorf("the older node's task began with %d", task.Began)
-		}
-		if notes := strings.Join(j.jobStatus("job").Notes, "\n"); !strings.Contains(notes, "upgrade a") {
-			t.Errorf("notes: %s", notes)
-		}
-		j.mustTry(review.Window{})
-		reply, err := j.node.at("c1").Poll(j.ctx(),
-			&choirv1.PollRequest{Roster: 1, Done: j.node.done, WaitMs: 2000, Protocol: protocol.V3})
-		if left := j.jobStatus("job").LeftOut; err != nil || reply.Task != nil || len(left) != 1 ||
-			!strings.Contains(left[0].Reason, "upgrade choir on the node") {
-			t.Errorf("task %v, error %v, left out %v", reply.GetTask(), err, left)
-		}
-		j.node.speaks = protocol.V4
-		j.run(true)
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/internal/textencoder"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -26,13 +25,9 @@ type encodersService struct {
 func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
 	const doing = "store encoder"
 	first, err := stream.Recv()
-	switch speaks := c.replica.State().Speaks(); {
+	switch {
 	case err != nil:
 		return err
-	case !protocol.TextEncoders.In(speaks):
-		return status.Errorf(codes.FailedPrecondition, "%s: text encoders require protocol version %d, "+
-			"but the coordinators use protocol version %d; upgrade all coordinators", doing,
-			protocol.TextEncoders.Version(), speaks)
 	case len(first.Id) != len(state.Digest{}) || first.Total > textencoder.MaxBytes:
 		return status.Errorf(codes.InvalidArgument,
 			"%s: expected the encoder's digest and a size of at most %d bytes", doing,

@@ -104,7 +104,8 @@ func (c enrolmentService) Join(
 		return nil, status.Error(codes.InvalidArgument,
 			"join: the request's signature does not match its public key")
 	}
-	if speaks, want := protocol.Of(req.Protocol), c.replica.State().Speaks(); speaks < want {
+	speaks := protocol.Of(req.Protocol)
+	if want := c.replica.State().Speaks(); speaks < want {
 		return nil, status.Errorf(codes.InvalidArgument,
 			"join: %s supports only protocol version %d, but the coordinators use protocol version %d; "+
 				"install the version of choir that they run",

@@ -10,7 +10,6 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -57,7 +56,7 @@ func (c operatorsService) ControlJob(
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: req.Name, Action: req.Action, Rounds: req.Rounds, KeepModels: req.KeepModels,
-		ForProtection: req.ForProtection && protocol.SwitchToMasking.In(before.Speaks()),
+		ForProtection: req.ForProtection,
 	}}}
 	c.rounds.Measure(ctx, cmd)
 	// proposer.Commit retries the command if the leader's response is lost. If the first try

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -216,10 +215,7 @@ func (c operatorsService) RevokePerson(
 			"revoke person: the fingerprint is %q; expected a certificate's SHA-256 digest in hexadecimal",
 			req.Fingerprint)
 	}
-	revoke := &choirv1.RevokePerson{Fingerprint: fingerprint}
-	if protocol.Attribution.In(c.replica.State().Speaks()) {
-		revoke.Certificate = req.Certificate
-	}
+	revoke := &choirv1.RevokePerson{Fingerprint: fingerprint, Certificate: req.Certificate}
 	cmd := &choirv1.Command{Body: &choirv1.Command_RevokePerson{RevokePerson: revoke}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 		return nil, rpcError("revoke person", err)

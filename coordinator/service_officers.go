@@ -8,7 +8,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/pause"
-	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -80,12 +79,11 @@ func (c *Coordinator) requireOfficer(ctx context.Context) error {
 }
 
 // announceOfficer commits the rule that jobs need an officer's approval, if Config.OfficerRequired
-// is set. It waits until the federation's protocol version supports officers, and then retries
-// until the commit succeeds.
+// is set. It waits until the federation's protocol has reached the floor, and then retries until
+// the commit succeeds.
 func (c *Coordinator) announceOfficer(ctx context.Context) {
 	for c.cfg.OfficerRequired && ctx.Err() == nil {
-		_, err := c.replica.Wait(ctx,
-			func(s *state.State) bool { return protocol.Officers.In(s.Speaks()) })
+		_, err := c.replica.Wait(ctx, (*state.State).ReachedFloor)
 		if err == nil && c.requireOfficer(ctx) == nil {
 			return
 		}

@@ -56,7 +56,10 @@ func (c ordersService) Give(
 	give := &choirv1.GiveOrder{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}
 	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}}
 	if o.Action == audit.OrderRecall {
-		_, give.Oldest = c.olderNodes(ctx, c.replica.State(), protocol.Current)
+		give.Oldest = protocol.Current
+		if len(c.olderNodes(ctx, c.replica.State(), protocol.Current)) > 0 {
+			give.Oldest = protocol.Floor
+		}
 		cmd.Weights = c.unrecordedWeights(ctx, o)
 	}
 	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -24,14 +23,10 @@ type queriesService struct {
 func (c queriesService) Ask(
 	ctx context.Context, req *choirv1.AskRequest,
 ) (*choirv1.AskReply, error) {
-	switch s := c.replica.State(); {
+	switch {
 	case !jobspec.IsQuery(req.Spec):
 		return nil, status.Error(codes.InvalidArgument,
 			"submit query: the specification contains no query")
-	case !protocol.Queries.In(s.Speaks()):
-		return nil, status.Errorf(codes.FailedPrecondition, "submit query: queries require protocol "+
-			"version %d, but the coordinators use protocol version %d; upgrade all coordinators",
-			protocol.Queries.Version(), s.Speaks())
 	// The query already exists, so the client is retrying after a lost reply. Report success.
 	case c.isSubmitted(req.Spec):
 		return &choirv1.AskReply{}, nil

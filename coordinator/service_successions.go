@@ -8,7 +8,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -90,17 +89,9 @@ func (c successionsService) commitSuccession(
 	// Validate the transfer before proposing it, so that an invalid request adds no entry to the
 	// Raft log.
 	known, err := s.CheckSuccession(r)
-	// Commit the transfer of the rows' privacy spending, except in two cases:
-	//
-	//   - The transfer is already recorded.
-	//   - The rows have spent no budget, and the federation's protocol is too old to record
-	//     transfers. There is nothing to transfer, so no upgrade is required.
-	if err == nil && !known &&
-		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
-		cmd := &choirv1.SucceedNode{Record: audit.Encode(r), TimeMs: c.deps.Now().UnixMilli()}
-		if len(replacement) > 0 && c.canReplace(ctx, s, r.From) {
-			cmd.Replacement = replacement
-		}
+	if err == nil && !known {
+		cmd := &choirv1.SucceedNode{Record: audit.Encode(r), TimeMs: c.deps.Now().UnixMilli(),
+			Replacement: replacement}
 		err = c.proposer.Commit(ctx,
 			&choirv1.Command{Body: &choirv1.Command_SucceedNode{SucceedNode: cmd}}, nil)
 	}

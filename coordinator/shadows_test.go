@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An older node cannot apply the edits between forests, so its tasks offer none.
-func TestOnlyNewerNodesAreOfferedEdits(t *testing.T) {
+// From the second tree on, a task offers the edits between forests.
+func TestTreeTasksOfferEdits(t *testing.T) {
 	withPlannedJob(t, func(t *testing.T, j plannedJob) {
 		spec := testJob(t, 9)
 		spec.Protocol = protocol.V3
@@ -24,11 +24,10 @@ func TestOnlyNewerNodesAreOfferedEdits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for round, speaks := range []uint32{protocol.V4, protocol.V4, protocol.V4, protocol.V3} {
-			j.node.speaks = speaks
+		for round := range 4 {
 			task := j.node.poll("c1")
-			if want := round == 2; task.Shadowed != want {
-				t.Errorf("round %d in protocol %d: shadowed is %v", round, speaks, task.Shadowed)
+			if want := round >= 2; task.Shadowed != want {
+				t.Errorf("round %d: shadowed is %v", round, task.Shadowed)
 			}
 			p := j.node.payload(task, 0)
 			if task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {

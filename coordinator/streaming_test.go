@@ -53,7 +53,6 @@ func startStreamed(t *testing.T, nodes int, s fedavg.Settings) *streamed {
 		}
 	}
 	m.rounds.SetMemory(1)
-	f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 	var names []string
 	for i := range nodes {
 		names = append(names, fmt.Sprintf("n%02d", i))

@@ -12,7 +12,6 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -55,7 +54,7 @@ func (c *Coordinator) submit(
 	if err != nil {
 		return nil, err
 	}
-	if req.FitDuration && protocol.ExtendedAttempts.In(c.replica.State().Speaks()) {
+	if req.FitDuration {
 		req.Spec.LongestMs = uint64(rounds.MaxAttemptDuration.Milliseconds())
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
@@ -66,7 +65,7 @@ func (c *Coordinator) submit(
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
-	cmd.Renews = protocol.RunPlans.In(c.replica.State().Speaks()) && renewsByDefault(req.Spec)
+	cmd.Renews = renewsByDefault(req.Spec)
 	if err := c.completeSubmission(ctx, "submit job", cmd, req.Spec); err != nil {
 		return nil, err
 	}
@@ -130,15 +129,12 @@ func (c *Coordinator) checkJob(
 func (c *Coordinator) completeSubmission(
 	ctx context.Context, doing string, cmd *choirv1.SubmitJob, whole *choirv1.JobSpec,
 ) (err error) {
-	speaks := c.replica.State().Speaks()
-	if len(cmd.Spec.StartModel) > 0 || protocol.PrivacyBudgets.In(speaks) {
-		cmd.By = caller(ctx).Name
-		cmd.Prices, err = state.Prices(cmd.Spec)
-	}
-	if err == nil && protocol.ScopedApprovals.In(speaks) {
+	cmd.By = caller(ctx).Name
+	cmd.Prices, err = state.Prices(cmd.Spec)
+	if err == nil {
 		cmd.Reads, err = state.Reads(whole)
 	}
-	if err == nil && protocol.ValueProposals.In(speaks) {
+	if err == nil {
 		cmd.Reads.Shareable, err = shareableColumns(c.replica.State(), cmd)
 	}
 	if err != nil {

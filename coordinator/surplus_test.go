@@ -26,7 +26,6 @@ func TestNightlyRunsKeepFewReleases(t *testing.T) {
 		f.found(1).agreed()
 		f.operator = f.certify(seal.RoleOperator, "operator")
 		node := f.enrol("a")[0]
-		node.speaks = 5
 		spec := testJob(t, 1)
 		spec.EveryMs, spec.EveryRounds, spec.KeepModels = 24*3600e3, 1, 1
 		submit := func(req *choirv1.SubmitJobRequest, keep uint32) {

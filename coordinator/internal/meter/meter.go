@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -38,15 +37,13 @@ func New(name string, s func() *state.State) *Meter {
 	return &Meter{name: name, process: rand.Uint64(), state: s, byJob: map[string]*Counter{}}
 }
 
-// Of returns the traffic counter of a job. It returns nil if the job does not exist, or if the
-// federation's protocol version is too old to record traffic. It also returns nil under central
-// noise, where sizes and times must not be published.
+// Of returns the traffic counter of a job. It returns nil if the job does not exist, and under
+// central noise, where sizes and times must not be published.
 func (m *Meter) Of(job string) *Counter {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state()
-	if s.Jobs[job] == nil || !protocol.Measurements.In(s.Speaks()) ||
-		s.Jobs[job].Declared().Central() {
+	if s.Jobs[job] == nil || s.Jobs[job].Declared().Central() {
 		return nil
 	}
 	if m.byJob[job] == nil {

@@ -22,7 +22,8 @@ func (a *assessor) checkFloor() {
 	}
 	var nodes []string
 	for _, n := range a.Nodes {
-		if tooOld(n.Protocol) {
+		// The version is certain only if a poll is on record, which also gives the expiry.
+		if tooOld(n.Protocol) && n.CertificateExpiresMs > 0 {
 			nodes = append(nodes, n.Name)
 		}
 	}

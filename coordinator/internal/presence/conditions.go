@@ -11,7 +11,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -111,7 +110,7 @@ func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.
 		return
 	}
 	r := p.recordOf(node)
-	if req.Condition == nil && protocol.NodeConditions.In(req.Protocol) {
+	if req.Condition == nil {
 		restarted := req.Report != nil &&
 			(r.reconnected || printable(req.Report.Version) != r.report.GetVersion())
 		if restarted && r.awaited.IsZero() {

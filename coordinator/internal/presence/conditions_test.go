@@ -134,7 +134,6 @@ func TestTheNewestConditionWins(t *testing.T) {
 	ts.now = ts.now.Add(firstConditionTimeout)
 	step("minutes of that program without any", ctx, ts.c2, older, "")
 	step("an upgrade", ctx, ts.c2, telling("fourth"), "fourth")
-	step("an old protocol", ctx, ts.c2, &choirv1.PollRequest{Protocol: protocol.V2}, "")
 	ts.state.Nodes["a"] = state.Node{Revoked: true}
 	step("a revocation", ctx, ts.c1, telling("fifth"), "")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -27,10 +26,6 @@ func (p *Tracker) NoteReport(
 	r.expires = expires.UnixMilli()
 	if report != nil {
 		r.report = sanitizeReport(report)
-	} else if !protocol.NodeReports.In(r.protocol) {
-		// The node's protocol version is too old for status reports. It may have been downgraded,
-		// so discard any report that it sent earlier.
-		r.report = nil
 	}
 }
 

@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"cmp"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
@@ -11,7 +12,7 @@ import (
 // Status is the state of a node, as derived from its calls to the coordinators.
 type Status struct {
 	Ago      time.Duration // time since the node's last call ended; 0 during a call
-	Protocol uint32        // newest protocol version that the node supports
+	Protocol uint32        // newest protocol version that the node supports; 0 until it polls
 	Working  string        // the job whose task the node has received but not completed
 	// Left is true if the node has announced that it is leaving, or has lost its connection and not
 	// reconnected in time.
@@ -37,7 +38,7 @@ type Status struct {
 	// participate (see Unfit). It is empty if unknown.
 	unfitTerms string
 
-	Report    *choirv1.NodeReport // the node's latest report; nil before protocol version 3
+	Report    *choirv1.NodeReport // the node's latest report
 	Expires   int64               // certificate expiry in Unix milliseconds; 0 if unknown
 	reportAgo time.Duration       // age of the Report and Expires fields
 	condition conditionRef
@@ -67,6 +68,7 @@ func (s Statuses) merge(node string, other Status) {
 	if !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {
 		own, other = other, own
 	}
+	own.Protocol = cmp.Or(own.Protocol, other.Protocol)
 	if other.hasNewerProgress(own) {
 		own.Progress, own.Stalled = other.Progress, other.Stalled
 	}

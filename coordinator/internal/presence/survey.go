@@ -6,7 +6,6 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -142,11 +141,6 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 			reported.ConditionAgoMs = uint64(one.condition.ago.Milliseconds())
 		}
 		reply.Sightings = append(reply.Sightings, reported)
-		if one.Present() {
-			// Also list the node in Nodes, because coordinators with an older version of choir
-			// ignore Sightings.
-			reply.Nodes = append(reply.Nodes, name)
-		}
 	}
 }
 
@@ -154,7 +148,7 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 func (s Statuses) mergeReply(peer string, reply *choirv1.PresenceReply) {
 	for _, x := range reply.Sightings {
 		s.merge(x.Node, Status{
-			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
+			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: x.Protocol,
 			Working: x.Working, Left: x.Left, Spent: x.Spent,
 			Unfit:  sanitize(x.Unfit, x.UnfitCause),
 			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
@@ -164,12 +158,5 @@ func (s Statuses) mergeReply(peer string, reply *choirv1.PresenceReply) {
 				time.Duration(x.ConditionAgoMs) * time.Millisecond, peer},
 			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
 		})
-	}
-	// The reply comes from an older version of choir, which sends only the names of the online
-	// nodes.
-	if reply.Protocol == 0 {
-		for _, name := range reply.Nodes {
-			s.merge(name, Status{Protocol: protocol.Oldest})
-		}
 	}
 }

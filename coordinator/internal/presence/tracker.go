@@ -159,8 +159,8 @@ func (p *Tracker) BeginExchange(node string) (done func()) {
 	r := p.recordOf(node)
 	r.calls, r.exchanges, r.restored = r.calls+1, r.exchanges+1, false
 	// The node may have reported its protocol version only to another coordinator. It is
-	// participating in a masked round, so its version must at least support secure aggregation.
-	r.protocol = max(r.protocol, protocol.SecureAggregation.Version())
+	// participating in a masked round, so its version must be at least the floor.
+	r.protocol = max(r.protocol, protocol.Floor)
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -252,7 +252,7 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 	defer p.mu.Unlock()
 	set := Statuses{}
 	for name, r := range p.nodes {
-		s := Status{Protocol: protocol.Of(r.protocol), Working: r.working,
+		s := Status{Protocol: r.protocol, Working: r.working,
 			Left:  r.leaving && r.exchanges == 0,
 			Unfit: reasonpb.Of(r.unfit[job]), Spent: r.unfit[job].GetSpent(), Restored: r.restored,
 			unfitTerms: string(r.unfit[job].GetTerms()), Preparing: r.unfit[job].GetPreparing(),

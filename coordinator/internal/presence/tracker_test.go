@@ -19,7 +19,7 @@ import (
 func TestExchangeShowsTheProtocol(t *testing.T) {
 	p := New(Config{Now: time.Now})
 	defer p.BeginExchange("a")()
-	if got := p.Recent(time.Now(), time.Minute, "job")["a"].Protocol; got != protocol.V3 {
+	if got := p.Recent(time.Now(), time.Minute, "job")["a"].Protocol; got != protocol.Floor {
 		t.Errorf("it speaks protocol %d", got)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model"
@@ -45,11 +44,10 @@ func abandonReason(err error) *reasons.Reason {
 // and Cause (a code with arguments).
 //
 // It truncates the text and omits an oversized Cause. Otherwise the command would be rejected, and
-// the round that it should end would stay open. It also omits Cause while some coordinators run an
-// older version of choir, because they would halt on reading that field.
-func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
+// the round that it should end would stay open.
+func encodeReason(r *reasons.Reason) (string, *choirv1.Reason) {
 	text, cause := reasonpb.Encode(r)
-	if !protocol.ReasonCodes.In(s.Speaks()) || max(len(text), proto.Size(cause)) > state.MaxReason {
+	if max(len(text), proto.Size(cause)) > state.MaxReason {
 		cause = nil
 	}
 	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], ""), cause

@@ -29,15 +29,12 @@ func TestAnotherAdapter(t *testing.T) {
 			algorithm, err := jobspec.Encode(&fedavg.Settings{Architecture: m.Network.Architecture()})
 			l.must(err)
 			p, err := ParseJob(&choirv1.JobSpec{Name: "job", Model: "m", Algorithm: algorithm,
-				WeightCap: 1, Protocol: protocol.V5, Schema: schema.Encode()}, &l.Config)
+				WeightCap: 1, Protocol: protocol.Floor, Schema: schema.Encode()}, &l.Config)
 			l.must(err)
 			return p, m
 		}
 		first, m := job(8)
 		l.must(l.startExternal(t.Context(), first.spec, m))
-		if first.spec.Protocol != protocol.V6 {
-			t.Errorf("from a file: protocol %d", first.spec.Protocol)
-		}
 		release := first.firstModel(statistics, m)
 		for _, alpha := range []int{8, 32, 0} {
 			p, _ := job(alpha)
@@ -47,9 +44,8 @@ func TestAnotherAdapter(t *testing.T) {
 					t.Errorf("alpha %d: %v", alpha, err)
 				}
 			}
-			if sameParameters(p.Network, release.Network) != (alpha == 8) ||
-				alpha == 8 && p.spec.Protocol != protocol.V6 {
-				t.Errorf("alpha %d: compared wrongly, or protocol %d", alpha, p.spec.Protocol)
+			if sameParameters(p.Network, release.Network) != (alpha == 8) {
+				t.Errorf("alpha %d: compared wrongly", alpha)
 			}
 		}
 	})

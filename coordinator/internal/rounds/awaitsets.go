@@ -19,7 +19,7 @@ func (rs *Rounds) WhyAwaitsSets(ctx context.Context, s *state.State, j *state.Jo
 		return nil
 	}
 	now := rs.Config.Now().UnixMilli()
-	if _, trial := rs.trialOf(ctx, s, j, now); !trial && now < j.Wakes {
+	if _, trial := rs.trialOf(s, j, now); !trial && now < j.Wakes {
 		return nil
 	}
 	all := rs.survey(ctx, s, j, j.MustSpec())

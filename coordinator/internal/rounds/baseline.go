@@ -3,7 +3,6 @@ package rounds
 import (
 	"context"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
@@ -28,13 +27,8 @@ func (rs *Rounds) FirstBaseline(
 	if err != nil || len(b.GetStatistics()) == 0 || len(spec.StartModel) > 0 {
 		return b, err
 	}
-	first, err := rs.LoadModel(ctx, state.Digest(b.Start))
-	if err != nil {
-		return nil, err
-	}
 	spec.Start = &choirv1.ReleaseRef{Model: spec.Model, Version: b.Version}
 	spec.StartModel, spec.StartStatistics = b.Start, b.Statistics
-	requireProtocolFor(spec, first.Statistics)
 	return b, nil
 }
 

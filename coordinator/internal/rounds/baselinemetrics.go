@@ -9,23 +9,18 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // planBaselines decides whether an evaluation round asks nodes for scorecards, and for the counts
-// of the pooled baseline. Both travel with the review, and so are masked like it. They make an
-// update longer, so every node that may be invited must support them.
-func (rs *Rounds) planBaselines(ctx context.Context, plan *choirv1.OpenRound) {
+// of the pooled baseline. Both travel with the review, and so are masked like it.
+func (rs *Rounds) planBaselines(plan *choirv1.OpenRound) {
 	s := rs.Replica.State()
 	j := s.Jobs[plan.Key.Job]
 	if j == nil || len(plan.Reviewed) == 0 {
 		return
-	}
-	supported := func(f protocol.Feature) bool {
-		return f.In(s.Speaks()) && rs.allSupport(ctx, s, j, plan, f)
 	}
 	p, err := rs.ParsedJob(j)
 	if err == nil && schemas.HasTextLabel(p.Schema) {
@@ -33,17 +28,15 @@ func (rs *Rounds) planBaselines(ctx context.Context, plan *choirv1.OpenRound) {
 		plan.BaselineCounts = untuned != nil && s.RecallOf(state.Digest(untuned)) == nil
 		return
 	}
-	plan.Scorecards = j.Declared().AllowsScorecards() && supported(protocol.Scorecards)
-	plan.BaselineCounts = err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.Baskets &&
-		(plan.Scorecards || supported(protocol.BaselineMetrics))
+	plan.Scorecards = j.Declared().AllowsScorecards()
+	plan.BaselineCounts = err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.Baskets
 }
 
 // addBaselines records the baseline's metrics in the evaluation of each float32 candidate.
 func (rs *Rounds) addBaselines(
 	j *state.Job, r *state.Round, sum *fedavg.Sum, to []*choirv1.EvaluationSum,
 ) error {
-	if r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE ||
-		!protocol.BaselineMetrics.In(rs.Replica.State().Speaks()) {
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		return nil
 	}
 	p, err := rs.ParsedJob(j)
@@ -74,8 +67,7 @@ func (rs *Rounds) addBaselines(
 func (rs *Rounds) publicBaseline(
 	ctx context.Context, p *ParsedJob, m *model.Model, e *model.Evaluation,
 ) (*choirv1.BaselineMetrics, error) {
-	if p.Declared.Synthetic || m.Schema.Digest() != p.Schema.Digest() ||
-		!protocol.BaselineMetrics.In(rs.Replica.State().Speaks()) {
+	if p.Declared.Synthetic || m.Schema.Digest() != p.Schema.Digest() {
 		return nil, nil
 	}
 	if baseline.Len(p.Schema) == 0 {

@@ -63,7 +63,7 @@ func (c checkIn) collect(ctx context.Context) error {
 		case c.isComplete(s, r, now.Sub(began), now.Sub(lastUpdate)):
 			return nil
 		case due:
-			all := c.Survey(ctx, s, j, 0)
+			all := c.presence.Survey(ctx, s, j.Name, 0)
 			if err := c.admit(ctx, s, r, all); err != nil && !errors.Is(err, state.ErrStale) {
 				c.Config.Log.Debug("cannot admit devices", "job", c.job, "error", err)
 			}

@@ -106,7 +106,7 @@ func (rs *Rounds) whyTooFewDevices(ctx context.Context, s *state.State, j *state
 	switch idle := rs.Config.Now().Sub(since); {
 	case j.Declared().MasksDevices() && idle > maskedStall && HasWork(j) && j.Wakes == 0:
 		return "has completed no masked sum for over a day: " +
-			whyAwaitsDevices(s, j, rs.Survey(ctx, s, j, 0)).String()
+			whyAwaitsDevices(s, j, rs.presence.Survey(ctx, s, j.Name, 0)).String()
 	case r != nil && !hasMinimum(spec, r) && idle > time.Duration(spec.DurationMs)*time.Millisecond:
 		return rs.whyAwaitsCheckIns(ctx, s, j, r).String()
 	}

@@ -16,8 +16,6 @@ import (
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/trainermetrics"
-	"choir.example/internal/job/updatecodec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -82,8 +80,7 @@ func (rs *Rounds) evaluatePublic(
 		if err != nil {
 			return abandon(err)
 		}
-		v.Evaluation = evaluationSum(0, updatecodec.EvaluationForProtocol(rs.Replica.State().Speaks(),
-			p.Task, e))
+		v.Evaluation = evaluationSum(0, e)
 		if i%n == 0 {
 			full = heard
 			if v.Evaluation.Baseline, err = rs.publicBaseline(ctx, p, m, &e); err != nil {
@@ -120,7 +117,6 @@ func (rs *Rounds) evaluatePublic(
 // the ratio in millionths. It returns 0 if the ratio does not apply or is undefined.
 func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (uint32, error) {
 	if !p.Declared.Privacy.Protects() || p.Declared.Synthetic ||
-		!protocol.MeanRatios.In(rs.Replica.State().Speaks()) ||
 		m.Schema.Digest() != p.Schema.Digest() {
 		return 0, nil
 	}

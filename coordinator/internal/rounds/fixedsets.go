@@ -3,11 +3,9 @@ package rounds
 import (
 	"slices"
 
-	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/internal/protocol"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -15,33 +13,10 @@ import (
 // A masked job sums its evaluations and statistics over fixed sets of nodes. Package state enforces
 // the rules for these sets, and the leader forms them.
 
-// planSets returns the available nodes that a masked job's next round may invite. It also reports
-// whether that round is the job's first to use fixed sets.
-//
-// A node with an older protocol version cannot contribute to a fixed set's evaluation, so it should
-// not share a set with newer nodes. There may be too few older nodes to form a set of their own.
-// They are then left out of any round that would put them in a set with newer nodes.
-func planSets(
-	s *state.State, j *state.Job, all presence.Statuses, nodes selection,
-) (begins bool, free []string) {
-	if !protocol.FixedSets.In(s.Speaks()) || !j.Declared().NeedsSets() {
-		return false, nodes.free
-	}
-	modern, older := partition(slices.Clone(nodes.free),
-		func(node string) bool { return !protocol.FixedSets.In(all[node].Protocol) })
-	if j.Grouping == 0 && len(modern) < j.SmallestSet() {
-		return false, nodes.free
-	}
-	spec := j.MustSpec()
-	key, kind, _ := j.Next(spec)
-	older = slices.DeleteFunc(older, func(node string) bool { return !j.Whole([]string{node}) })
-	free = slices.DeleteFunc(slices.Clone(nodes.free),
-		func(node string) bool { return slices.Contains(older, node) })
-	if d := j.Declared(); d.FixedGroups || !d.WholeGroups(kind, key.Round) ||
-		len(older) >= j.SmallestSet() || len(free) < int(spec.MinimumCohort) {
-		free = nodes.free
-	}
-	return j.Grouping == 0, free
+// beginsSets reports whether a masked job's next round, with the given number of available nodes,
+// is the job's first to use fixed sets.
+func beginsSets(j *state.Job, available int) bool {
+	return j.Declared().NeedsSets() && j.Grouping == 0 && available >= j.SmallestSet()
 }
 
 // nextWholeSets returns the job's fixed sets if its next round requires complete sets, and nil

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -114,10 +113,6 @@ func WithoutSet(
 	if len(newcomers) > 0 {
 		fix := fmt.Sprintf("add nodes until there are %d unassigned nodes to form a new set, or see",
 			j.SmallestSet())
-		if slices.ContainsFunc(newcomers,
-			func(n string) bool { return !protocol.FixedSets.In(all[n].Protocol) }) {
-			fix = "upgrade the nodes that run an older version of choir, then " + fix
-		}
 		notes = append(notes, fmt.Sprintf(note, firstNames(newcomers), fix+regroup))
 	}
 	return notes

@@ -263,7 +263,7 @@ func (rs *Rounds) survey(
 	ctx context.Context, s *state.State, j *state.Job, job *choirv1.JobSpec,
 ) presence.Statuses {
 	if j.Declared().Devices {
-		return rs.Survey(ctx, s, j, 0)
+		return rs.presence.Survey(ctx, s, j.Name, 0)
 	}
 	within := SeenWindow(job)
 	if j.LastClosed() == nil {
@@ -271,11 +271,11 @@ func (rs *Rounds) survey(
 		// nodes that were last seen long ago, so that they are not mistaken for such new nodes.
 		within = presence.Retention
 	}
-	return rs.Survey(ctx, s, j, within)
+	return rs.presence.Survey(ctx, s, j.Name, within)
 }
 
 // CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job. Every
-// job needs at least the floor. An absent node has version 0 and passes the check.
+// job needs at least the floor. A node of unknown version has 0, and passes the check.
 func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
 	needs := max(spec.Protocol, protocol.Floor)
 	if speaks == 0 || speaks >= needs {

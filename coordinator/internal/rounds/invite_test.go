@@ -17,9 +17,9 @@ import (
 // that the coordinators have for the nodes.
 func TestSelection(t *testing.T) {
 	type fleet = presence.Statuses
-	here := presence.Status{Protocol: protocol.V2}
-	gone := presence.Status{Protocol: protocol.V2, Ago: time.Minute, Left: true}
-	lost := presence.Status{Protocol: protocol.V2, Ago: 30 * time.Hour, Left: true}
+	here := presence.Status{Protocol: protocol.Floor}
+	gone := presence.Status{Protocol: protocol.Floor, Ago: time.Minute, Left: true}
+	lost := presence.Status{Protocol: protocol.Floor, Ago: 30 * time.Hour, Left: true}
 	busy, unfit := here, here
 	busy.Working, unfit.Unfit = "job", reasons.New(reasons.NoData)
 	closed := &state.Round{Number: 1, Phase: state.PhaseClosed,
@@ -83,8 +83,8 @@ func TestSelection(t *testing.T) {
 // A job configures the percentage of recently seen nodes that its rounds need, and the period that
 // counts as recent.
 func TestShareOfNodesIsSet(t *testing.T) {
-	here, gone := presence.Status{Protocol: protocol.V2},
-		presence.Status{Protocol: protocol.V2, Ago: 2 * time.Hour, Left: true}
+	here, gone := presence.Status{Protocol: protocol.Floor},
+		presence.Status{Protocol: protocol.Floor, Ago: 2 * time.Hour, Left: true}
 	s := &state.State{Nodes: map[string]state.Node{"a": {}, "b": {}, "c": {}, "d": {}}}
 	for _, tt := range []struct {
 		percent uint32

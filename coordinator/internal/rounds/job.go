@@ -35,7 +35,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		switch _, _, more := j.Next(spec); {
 		case j.Active() != nil && j.Active().BelowFloor():
 			err = abandonf("the round began before the coordinators were upgraded")
-		case rs.updateIsDue(ctx, rs.Replica.State(), j):
+		case rs.updateIsDue(rs.Replica.State(), j):
 			err = rs.ProposeAsLeader(ctx, state.BeginUpdate(job, rs.Config.Now().UnixMilli(), term))
 		case j.Wakes > 0:
 			// The job is waiting for its next run. A change to its settings may have replaced a
@@ -78,7 +78,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 // endJob returns the command that ends a job.
 func (rs *Rounds) endJob(job, end string, reason *reasons.Reason, term uint64) *choirv1.Command {
 	c := &choirv1.EndJob{Job: job, State: end, Term: term}
-	c.Reason, c.Cause = encodeReason(rs.Replica.State(), reason)
+	c.Reason, c.Cause = encodeReason(reason)
 	return &choirv1.Command{Body: &choirv1.Command_EndJob{EndJob: c}}
 }
 
@@ -96,7 +96,7 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 	case r != nil && errors.As(cause, &reason):
 		c := &choirv1.AbandonRound{Key: r.Key(job), Term: r.Term,
 			Spent: rs.invitedExhaustedNode(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
-		c.Reason, c.Cause = encodeReason(s, abandonReason(cause))
+		c.Reason, c.Cause = encodeReason(abandonReason(cause))
 		if excused := (*uncountedError)(nil); errors.As(cause, &excused) {
 			c.Waits, c.Skip, c.Wrapped = excused.waits, excused.skip, excused.wrapped
 		} else {

@@ -193,12 +193,12 @@ func (p *ParsedJob) hasOutgrown(m *model.Model) bool {
 // updateBegins returns when a pending change to a job's settings takes effect, in Unix
 // milliseconds. It returns 0 if there is no pending change, if the change is blocked, or while a
 // run is in progress.
-func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job) int64 {
-	if j.Update == nil || !j.BetweenRuns() || rs.whyUpdateWaits(ctx, s, j) != "" {
+func (rs *Rounds) updateBegins(s *state.State, j *state.Job) int64 {
+	if j.Update == nil || !j.BetweenRuns() || s.WhyUpdateWaits(j) != "" {
 		return 0
 	}
 	now := rs.Config.Now().UnixMilli()
-	_, trial := rs.trialOf(ctx, s, j, now)
+	_, trial := rs.trialOf(s, j, now)
 	switch {
 	case j.Wakes == 0:
 		return now
@@ -219,33 +219,17 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 
 // NextRun returns when an idle recurring job starts its next run, in Unix milliseconds. It takes a
 // pending change to the job's settings into account. It returns 0 if the job is not idle.
-func (rs *Rounds) NextRun(ctx context.Context, s *state.State, j *state.Job) int64 {
+func (rs *Rounds) NextRun(s *state.State, j *state.Job) int64 {
 	if j.Shown() != state.JobResting {
 		return 0
 	}
-	return cmp.Or(rs.updateBegins(ctx, s, j), j.Wakes)
+	return cmp.Or(rs.updateBegins(s, j), j.Wakes)
 }
 
 // updateIsDue reports whether a pending change to a job's settings should take effect now.
-func (rs *Rounds) updateIsDue(ctx context.Context, s *state.State, j *state.Job) bool {
-	at := rs.updateBegins(ctx, s, j)
+func (rs *Rounds) updateIsDue(s *state.State, j *state.Job) bool {
+	at := rs.updateBegins(s, j)
 	return at > 0 && at <= rs.Config.Now().UnixMilli()
-}
-
-// whyUpdateWaits explains why a pending change to a job's settings cannot take effect yet, or
-// returns "" if it can. It extends State.WhyUpdateWaits with one more condition: enough nodes must
-// have a version of choir that supports the new settings' first run.
-func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.Job) string {
-	if why := s.WhyUpdateWaits(j); why != "" || !j.BetweenRuns() || !j.UpdateNeedsPlan() {
-		return why
-	}
-	spec := j.Update.MustSpec()
-	older := olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec)))
-	if !dependsOnNodes(s, spec, older) {
-		return ""
-	}
-	return "for enough nodes that can perform the first run with the new settings; " +
-		"upgrade " + firstNames(older)
 }
 
 // isHeldByUpdate reports whether a job must not open a round until a pending change to its settings
@@ -254,11 +238,11 @@ func isHeldByUpdate(j *state.Job) bool { return j.Update.Binds() || j.Update.Awa
 
 // WhyHeldByUpdate explains why a pending change to a job's settings prevents the job from opening a
 // round. It returns "" if the job is not blocked in this way.
-func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.Job) string {
+func (rs *Rounds) WhyHeldByUpdate(s *state.State, j *state.Job) string {
 	if !isHeldByUpdate(j) || !HasWork(j) || j.Active() != nil {
 		return ""
 	}
-	why := rs.whyUpdateWaits(ctx, s, j)
+	why := s.WhyUpdateWaits(j)
 	switch {
 	case why == "":
 		return ""
@@ -300,7 +284,7 @@ func (rs *Rounds) DescribeUpdate(
 			How: "nodes may propose new values of " +
 				cmp.Or(strings.Join(j.Update.Shareable, ", "), "no column")})
 	}
-	out.Waits, out.BeginsMs = rs.whyUpdateWaits(ctx, s, j), rs.updateBegins(ctx, s, j)
+	out.Waits, out.BeginsMs = s.WhyUpdateWaits(j), rs.updateBegins(s, j)
 	return out, nil
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/review"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -18,14 +17,12 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 		l.arrive("a b c")
 		s, j := l.resting(review.Window{})
 		j.Update = &state.Update{Spec: j.Spec, Reshapes: true, Narrows: true, Approved: true}
-		if why := l.WhyHeldByUpdate(t.Context(), s, j); why != "" {
+		if why := l.WhyHeldByUpdate(s, j); why != "" {
 			t.Errorf("the update waits for nothing, and the job %s", why)
 		}
-		for _, node := range []string{"a", "b"} {
-			l.says(node, &choirv1.PollRequest{Protocol: protocol.V3})
-		}
-		why := l.WhyHeldByUpdate(t.Context(), s, j)
-		if !strings.Contains(why, "no new round can start") || !strings.Contains(why, "upgrade a, b") {
+		j.Update.NeedsRegrouping = true
+		why := l.WhyHeldByUpdate(s, j)
+		if !strings.Contains(why, "waits for a regrouping") {
 			t.Errorf("the reason is %q", why)
 		}
 		j.Wakes = 1 // a run is due, but the leader must keep waiting
@@ -34,8 +31,9 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 		if err := l.awaitNextRun(ctx, 1, j); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the rest ends: %v", err)
 		}
+		j.Update.NeedsRegrouping = false
 		j.Update.Approved = false
-		if why := l.WhyHeldByUpdate(t.Context(), s, j); why != "" {
+		if why := l.WhyHeldByUpdate(s, j); why != "" {
 			t.Errorf("nobody has approved the update, and the job %s", why)
 		}
 	})
@@ -51,11 +49,11 @@ func TestAnUpdateOfThePeriodMovesOnlyAPlannedRun(t *testing.T) {
 			spec := j.MustSpec()
 			spec.EveryMs = uint64(every)
 			j.Update = state.UpdateOf(&choirv1.SubmitJob{Spec: spec})
-			if at := l.NextRun(t.Context(), s, j); at != j.Ending.Time+every {
+			if at := l.NextRun(s, j); at != j.Ending.Time+every {
 				t.Errorf("the next run is %d ms after the last, want %d", at-j.Ending.Time, every)
 			}
 			j.Wakes = j.Ending.Time // as "job continue" sets it
-			if at := l.NextRun(t.Context(), s, j); at != now {
+			if at := l.NextRun(s, j); at != now {
 				t.Errorf("every %d ms: the continued run begins in %d ms, want now", every, at-now)
 			}
 		}
@@ -66,11 +64,11 @@ func TestAnUpdateBeginsAtOnceAfterARecall(t *testing.T) {
 	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 		s, j := l.resting(review.Window{})
 		j.Runs.MayTry, j.Update = false, &state.Update{Spec: j.Spec}
-		if at := l.updateBegins(t.Context(), s, j); at != j.Wakes {
+		if at := l.updateBegins(s, j); at != j.Wakes {
 			t.Errorf("it begins at %d, want the next run at %d", at, j.Wakes)
 		}
 		s.Releases["m"][0].Recalled = 1
-		if at := l.updateBegins(t.Context(), s, j); at != time.Now().UnixMilli() {
+		if at := l.updateBegins(s, j); at != time.Now().UnixMilli() {
 			t.Errorf("after a recall it begins at %d, want now", at)
 		}
 	})

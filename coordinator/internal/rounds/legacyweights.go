@@ -11,7 +11,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/pause"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -24,15 +23,15 @@ import (
 
 const (
 	maxWeightsPerCommand = 256 // maximum number of files in one command
-	// A command that was created before the switch to protocol version 4 may be applied after the
-	// switch, and may add a model file without a weights digest. BackfillWeights therefore scans
-	// the log again after lateCommandGrace.
+	// A command that an older coordinator created may be applied after the upgrade, and may add a
+	// model file without a weights digest. BackfillWeights therefore scans the log again after
+	// lateCommandGrace.
 	lateCommandGrace = time.Minute
 )
 
 // BackfillWeights records the weights digests of older model files in the audit log. The leader
-// calls it once protocol version 4 is active. It retries until it has read every file that should
-// still exist.
+// calls it once the floor is adopted. It retries until it has read every file that should still
+// exist.
 func (rs *Rounds) BackfillWeights(ctx context.Context) {
 	for wait := lateCommandGrace; ctx.Err() == nil; wait = min(4*wait, 24*time.Hour) {
 		err := rs.backfillWeights(ctx)
@@ -108,21 +107,12 @@ func (rs *Rounds) matchLegacyFiles(
 	}
 	s := rs.Replica.State()
 	older, recall := legacyFiles(s), s.RecallOfWeights(weights)
-	if !protocol.WeightDigests.In(s.Speaks()) {
-		// The cluster's protocol version is too old to record weights digests. Matching the files
-		// can then only serve to detect a copy of a recalled model, so keep only the recalled
-		// files.
-		maps.DeleteFunc(older, func(id state.Digest, _ legacyFile) bool { return s.RecallOf(id) == nil })
-	}
 	var found []*choirv1.FileWeights
 	for _, id := range matchingFiles(s, *m, older) {
 		found = append(found, &choirv1.FileWeights{Blob: id[:], Weights: weights[:]})
 		if recall == nil {
 			recall = s.RecallOf(id)
 		}
-	}
-	if !protocol.WeightDigests.In(s.Speaks()) {
-		return recall, nil
 	}
 	return recall, rs.recordWeights(ctx, found)
 }

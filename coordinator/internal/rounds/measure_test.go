@@ -6,9 +6,7 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
-	"choir.example/fedavg"
 	"choir.example/internal/job/tally"
-	"choir.example/internal/protocol"
 )
 
 // waitedFor checks a round's straggler, with its time truncated to seconds.
@@ -57,27 +55,5 @@ func TestAnAbandonedAttemptNamesItsSilentNodes(t *testing.T) {
 		l.answer("a")
 		l.pass(time.Minute)
 		l.waitedFor(r, tally.Straggler{Node: "b", Others: 1, Ms: 59_000, Missed: true})
-	})
-}
-
-func TestAJobIsMeasuredFromTheUpgradeOn(t *testing.T) {
-	withLeaderUnder(t, protocol.V3, "a b", func(t *testing.T, l *testLeader) {
-		l.arrive("a b")
-		spec := l.trainingJob(3, fedavg.Settings{})
-		spec.Protocol = protocol.V3
-		l.submit(spec)
-		l.answer("a b")
-		if run, _ := Usage(l.job(), time.Now()); run != nil || l.job().Trained != 1 {
-			t.Fatalf("protocol 3 measures %v in %d rounds", run, l.job().Trained)
-		}
-		l.adopt(protocol.V4)
-		l.answer("a b")
-		l.pass(2 * time.Second)
-		l.answer("a b")
-		j := l.job()
-		if run, _ := Usage(j, time.Now()); !run.GetLacksStart() || run.Ms/1000 != 2 ||
-			j.Rounds[1].Time != nil || j.Rounds[2].Time == nil {
-			t.Errorf("usage %v, rounds %v and %v", run, j.Rounds[1].Time, j.Rounds[2].Time)
-		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -53,15 +52,10 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 }
 
 // RemainingMs returns the maximum number of milliseconds that a node has left for an attempt.
-// `speaks` is the node's protocol version. The result is at least 1, because 0 means unknown.
-func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
-	whole := job.DurationMs
-	if protocol.ExtendedAttempts.In(speaks) {
-		// An attempt can be extended up to job.LongestMs, but usually ends earlier. Report that
-		// maximum only to nodes whose protocol supports extended attempts. Older nodes would not
-		// notice that the attempt had ended early.
-		whole = max(whole, job.LongestMs)
-	}
+// The result is at least 1, because 0 means unknown.
+func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey) uint64 {
+	// An attempt can be extended up to job.LongestMs, but usually ends earlier.
+	whole := max(job.DurationMs, job.LongestMs)
 	open := rs.Openings.Of(key)
 	// A round that admits devices stays open beyond its duration while it has too few updates.
 	if j := rs.Replica.State().Jobs[key.Job]; j != nil && j.Declared().ChecksIn() {

@@ -64,13 +64,13 @@ type Outlook struct {
 // Outlook returns the Outlook of a running job. It fetches the nodes' status from all coordinators.
 func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Outlook {
 	if j.Declared().Devices { // no device is expected, so none is missing or excluded
-		return Outlook{NextRun: rs.NextRun(ctx, s, j), Update: rs.WhyHeldByUpdate(ctx, s, j),
+		return Outlook{NextRun: rs.NextRun(s, j), Update: rs.WhyHeldByUpdate(s, j),
 			Devices: rs.whyTooFewDevices(ctx, s, j)}
 	}
 	spec, today := j.MustSpec(), rs.Today(s)
-	all := rs.Survey(ctx, s, j, SeenWindow(spec))
-	o := Outlook{NextRun: rs.NextRun(ctx, s, j), Excluded: rs.excluded(ctx, s, j, all),
-		Budget: today.BudgetSpent(j), Update: rs.WhyHeldByUpdate(ctx, s, j),
+	all := rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))
+	o := Outlook{NextRun: rs.NextRun(s, j), Excluded: rs.excluded(ctx, s, j, all),
+		Budget: today.BudgetSpent(j), Update: rs.WhyHeldByUpdate(s, j),
 		Quorum: rs.WhyNoQuorum(ctx, s, j)}
 	newcomers, moved, exposed := withoutSet(s, j, all,
 		slices.Concat(o.Excluded, LeftOut(today, spec, all)))

@@ -9,7 +9,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/encoding/seeds"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -33,7 +32,7 @@ func (rs *Rounds) plan(
 		}
 		job := j.MustSpec()
 		key, kind, ok := j.Next(job)
-		if !ok || rs.updateIsDue(ctx, s, j) {
+		if !ok || rs.updateIsDue(s, j) {
 			return nil, fmt.Errorf("plan job %s: %w", name, state.ErrStale)
 		}
 		if why := s.BudgetSpent(j); why != "" {
@@ -67,14 +66,12 @@ func (rs *Rounds) plan(
 			early := rs.preparations.shouldWait(name, nodes, rs.Config.Now()) &&
 				(job.Goal == 0 || len(nodes.free) < int(job.Goal))
 			if ready = nodes.enough(job, waited) && !early && !s.AwaitsSets(j, nodes.free); ready {
-				sets, free := planSets(s, j, all, nodes)
-				open.Available, open.Sets = bitmap(s.NodeNames(), free), sets
+				open.Available = bitmap(s.NodeNames(), nodes.free)
+				open.Sets = beginsSets(j, len(nodes.free))
 			}
 		}
 		if ready && sealable(s) {
-			if protocol.PrivacyBudgets.In(s.Speaks()) {
-				open.TimeMs = rs.Config.Now().UnixMilli()
-			}
+			open.TimeMs = rs.Config.Now().UnixMilli()
 			if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 				model, err := rs.startingModel(ctx, j)
 				if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/coordinator/internal/intake"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/internal/protocol"
 )
 
 // Each batch has a fixed cost, because its sum must be hashed, encrypted, stored and later merged.
@@ -99,7 +98,7 @@ func (k *Collector) slack() time.Duration {
 	if !ok {
 		return 0
 	}
-	left := k.rounds.RemainingMs(j.MustSpec(), k.key.Key(), protocol.Current)
+	left := k.rounds.RemainingMs(j.MustSpec(), k.key.Key())
 	return max(time.Duration(left)*time.Millisecond-commitMargin, 0)
 }
 

@@ -168,13 +168,10 @@ func (rs *Rounds) extendColumn(
 func (rs *Rounds) checkExtension(
 	ctx context.Context, s *state.State, j *state.Job, next *ParsedJob, cmd *choirv1.Command,
 ) error {
-	older := olderNodes(s, next.spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(next.spec)))
 	b, err := rs.baseline(ctx, next, true)
 	switch {
 	case err != nil:
 		return err
-	case len(older) > 0:
-		return errors.New("the run would exclude older nodes; upgrade " + firstNames(older))
 	case b != nil && !b.Comparable:
 		return errors.New("the job's models could not be compared with the served release")
 	case s.KeepsWeights(j) && len(b.GetStart()) == 0:

@@ -24,45 +24,9 @@ func (l *testLeader) resting(train review.Window) (*state.State, *state.Job) {
 		Runs: state.Runs{MayTry: true}}
 	j.Runs.Review = &review.Review{Rows: rows, WindowRows: 100, NewRows: 1000}
 	s := *l.Replica.State()
-	s.Protocol = protocol.V4
 	s.Releases = map[string][]state.Release{
 		"m": {{Version: 1, Train: train, Variants: []state.Variant{{Published: true}}}}}
 	return &s, j
-}
-
-func TestOlderNodesAndPlans(t *testing.T) {
-	withLeader(t, "a b c d e", func(t *testing.T, l *testLeader) {
-		l.arrive("a b c d e")
-		all, newest := review.Window{}, review.Window{At: 1, Newest: 50_000}
-		for _, c := range []struct {
-			train review.Window
-			older string
-			plans bool
-			note  string
-		}{
-			{all, "", true, ""},
-			{all, "a", false, "trains on all rows"},
-			{newest, "a b", true,
-				"excludes nodes whose version of choir does not support that; upgrade a, b"},
-			{newest, "a b c", false, "trains on all rows"},
-		} {
-			for _, node := range strings.Fields(c.older) {
-				l.says(node, &choirv1.PollRequest{Protocol: protocol.V3})
-			}
-			s, j := l.resting(c.train)
-			if _, tries := l.trialOf(t.Context(), s, j, 2); tries != c.plans {
-				t.Errorf("%+v: a trial begins: %v", c, tries)
-			}
-			plan := l.scheduledPlan(t.Context(), s, j, 2)
-			if (plan != review.Plan{}) != c.plans || c.plans && plan.Train != c.train {
-				t.Errorf("%+v: the plan is %+v", c, plan)
-			}
-			notes := WhyUnplanned(s, j, l.Survey(t.Context(), s, j, state.DefaultSeen))
-			if !strings.Contains(strings.Join(notes, "\n"), c.note) {
-				t.Errorf("%+v: notes %q", c, notes)
-			}
-		}
-	})
 }
 
 func TestAMaskedJobNeedsATermForWindowsAndTrials(t *testing.T) {
@@ -75,9 +39,9 @@ func TestAMaskedJobNeedsATermForWindowsAndTrials(t *testing.T) {
 			masked, err := proto.Marshal(spec)
 			l.must(err)
 			j.Spec, j.Renews = masked, renews
-			_, tries := l.trialOf(t.Context(), s, j, 2)
-			plan := l.scheduledPlan(t.Context(), s, j, 2)
-			notes := strings.Join(WhyUnplanned(s, j, nil), "\n")
+			_, tries := l.trialOf(s, j, 2)
+			plan := l.scheduledPlan(s, j, 2)
+			notes := strings.Join(WhyUnplanned(s, j), "\n")
 			if tries != renews || (plan != review.Plan{}) != renews ||
 				strings.Contains(notes, "--renew-statistics") == renews {
 				t.Errorf("with the term %v: trial %v, plan %+v, notes %q", renews, tries, plan, notes)
@@ -94,7 +58,7 @@ func TestPublicValidationRowsAreNoted(t *testing.T) {
 			t.Fatal(err)
 		}
 		j := &state.Job{Name: testJob, Spec: spec, State: state.JobRunning}
-		if notes := WhyUnplanned(&state.State{Protocol: protocol.V4}, j, nil); len(notes) != want {
+		if notes := WhyUnplanned(&state.State{Protocol: protocol.Floor}, j); len(notes) != want {
 			t.Errorf("with %s the notes are %q", algorithm, notes)
 		}
 	}

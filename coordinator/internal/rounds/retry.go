@@ -4,16 +4,14 @@ import (
 	"context"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 )
 
 // failureTime returns the timestamp for a Raft command that may make a job fail. A recurring job
 // uses the timestamp to schedule its retry. It is the current time in Unix milliseconds, or 0 if
-// the job is not recurring. It is also 0 while some coordinators run an older version, because they
-// would reject a command that has a timestamp.
+// the job is not recurring.
 func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	j := s.Jobs[job]
-	if j == nil || j.MustSpec().EveryMs == 0 || !protocol.RunOutcomes.In(s.Speaks()) {
+	if j == nil || j.MustSpec().EveryMs == 0 {
 		return 0
 	}
 	return rs.Config.Now().UnixMilli()

@@ -1,52 +1,26 @@
 package rounds
 
 import (
-	"context"
-	"slices"
-
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // reviewed selects the candidate models that nodes will compare row by row in an evaluation round,
 // and returns their indexes. This comparison is called a review.
-//
-// Nodes with an older version of choir send no review. That is harmless in an unmasked round, where
-// a missing review is read as zeros. In a masked round, all updates must have the same length.
-// reviewed therefore returns nil if a masked round may invite such a node.
-func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint32 {
+func (rs *Rounds) reviewed(plan *choirv1.OpenRound) []uint32 {
 	s := rs.Replica.State()
 	j := s.Jobs[plan.Key.Job]
-	if j == nil || !protocol.Reviews.In(s.Speaks()) {
+	if j == nil {
 		return nil
 	}
 	spec := j.MustSpec()
-	if j.Declared().Masks.On && !rs.allSupport(ctx, s, j, plan, protocol.Reviews) {
-		return nil
-	}
 	var candidates []state.Digest
 	for _, id := range plan.Candidates {
 		candidates = append(candidates, state.Digest(id))
 	}
 	reviewed, _ := j.Reviewable(spec, candidates, plan.Sets)
 	return reviewed
-}
-
-// allSupport reports whether every node that a planned round may invite supports a feature.
-func (rs *Rounds) allSupport(
-	ctx context.Context, s *state.State, j *state.Job, plan *choirv1.OpenRound, f protocol.Feature,
-) bool {
-	all := rs.survey(ctx, s, j, j.MustSpec())
-	older := slices.DeleteFunc(s.NodeNames(),
-		func(node string) bool { return f.In(all[node].Protocol) })
-	for i, bits := range bitmap(s.NodeNames(), older) {
-		if i < len(plan.Available) && plan.Available[i]&bits != 0 {
-			return false
-		}
-	}
-	return true
 }
 
 // reviewOf extracts the review (the nodes' row-by-row comparison of the candidate models) from the

@@ -6,9 +6,6 @@ import (
 	"math"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/updatecodec"
-	"choir.example/internal/protocol"
-	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -62,8 +59,8 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 		if plan.Candidates, err = rs.candidateBlobs(ctx, plan.Key); err != nil {
 			return nil, err
 		}
-		plan.Reviewed = rs.reviewed(ctx, plan)
-		rs.planBaselines(ctx, plan)
+		plan.Reviewed = rs.reviewed(plan)
+		rs.planBaselines(plan)
 	}
 	rs.adopt(ctx, plan)
 	if err := rs.ProposeAsLeader(ctx,
@@ -125,12 +122,8 @@ func (rs *Rounds) close(
 		cmd.StrategyState = m.strategy[:]
 	}
 	for i := range sum.Evaluations {
-		sum.Evaluations[i] = updatecodec.EvaluationForProtocol(rs.Replica.State().Speaks(),
-			task.ByKind(task.LabelKind(spec.Schema)), sum.Evaluations[i])
 		e := publishedEvaluation(sum, i, minCohort)
-		if protocol.TrainerExchange.In(rs.Replica.State().Speaks()) {
-			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, minCohort)
-		}
+		e.Reported = publishedMetrics(sum.Evaluations[i].Reported, minCohort)
 		cmd.Evaluations = append(cmd.Evaluations, e)
 	}
 	if err := rs.addDistances(j, r, sum, cmd.Evaluations); err != nil {

@@ -9,7 +9,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -23,7 +22,7 @@ import (
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
-	if shadow.IsAppendOnly(p.Algorithm) && protocol.TreeEdits.In(r.Protocol) {
+	if shadow.IsAppendOnly(p.Algorithm) {
 		return rs.storeEdits(ctx, p, r, made)
 	}
 	if !shadow.HasDiff(p.Algorithm, r.Number) {

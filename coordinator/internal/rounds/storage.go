@@ -9,7 +9,6 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 )
 
@@ -50,9 +49,6 @@ func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest,
 	body, err := encode(m)
 	if err != nil {
 		return state.Digest{}, abandon(err)
-	}
-	if !protocol.WeightDigests.In(rs.Replica.State().Speaks()) {
-		return rs.StoreBlob(ctx, body)
 	}
 	var last knownWeights
 	var unread error

@@ -4,7 +4,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/family"
-	"choir.example/internal/protocol"
 )
 
 // roundUnderflow measures how much of a training round's summed update was lost to quantisation. It
@@ -16,7 +15,7 @@ import (
 // as tree histograms, are not rounded at all.
 func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	tally := family.Of(p.Network.Family()).Tally(family.RoundInRun(r.Number, p.Began), p.Recount)
-	if !protocol.UpdateCodec.In(r.Protocol) || p.Stochastic || p.Adaptive || tally != nil {
+	if p.Stochastic || p.Adaptive || tally != nil {
 		return 0
 	}
 	return underflowPPM(sum)

@@ -83,7 +83,7 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 		}
 		present := presence.Statuses{}
 		for _, r := range c.present {
-			present[string(r)] = presence.Status{Protocol: protocol.V1}
+			present[string(r)] = presence.Status{Protocol: protocol.Floor}
 		}
 		if got := WaitReason(s, j, present).String(); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
@@ -110,7 +110,7 @@ func TestARunFromScratchThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 		s := &state.State{Nodes: map[string]state.Node{"a": {}}, Jobs: map[string]*state.Job{"mine": j}}
 		present := presence.Statuses{}
 		for _, name := range strings.Fields(nodes) {
-			s.Nodes[name], present[name] = state.Node{}, presence.Status{Protocol: protocol.V4}
+			s.Nodes[name], present[name] = state.Node{}, presence.Status{Protocol: protocol.Floor}
 		}
 		got := WaitReason(s, j, present).String()
 		if !strings.HasPrefix(got, "waits for nodes: a;") || !strings.HasSuffix(got, "regroup --all") {

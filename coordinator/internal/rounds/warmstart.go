@@ -11,11 +11,9 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -113,7 +111,6 @@ func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *m
 		return fmt.Errorf("model file: %w", err)
 	}
 	m.External.Job = spec.Name
-	requireProtocolForAdapter(spec, m)
 	start, err := rs.storeModel(ctx, m)
 	spec.StartModel = start[:]
 	return err
@@ -157,17 +154,7 @@ func (rs *Rounds) startFrom(
 		return err
 	}
 	spec.StartModel, spec.StartStatistics = start[:], statistics[:]
-	requireProtocolFor(spec, m.Statistics)
-	requireProtocolForAdapter(spec, m)
 	return nil
-}
-
-// requireProtocolForAdapter raises a job's required protocol version if its starting model has the
-// description of an adapter, which older nodes would reject.
-func requireProtocolForAdapter(spec *choirv1.JobSpec, m *model.Model) {
-	if m.External != nil && m.External.Adapter != nil {
-		spec.Protocol = max(spec.Protocol, protocol.LanguageModels.Version())
-	}
 }
 
 // otherAdapter reports whether two external models differ in their adapters' configuration or base
@@ -176,16 +163,6 @@ func otherAdapter(a, b *model.Network) bool {
 	x, y := a.Architecture(), b.Architecture()
 	return x.IsExternal() && y.IsExternal() && x.Layers[0].Name != y.Layers[0].Name &&
 		(jobspec.DescribesAdapter(x) || jobspec.DescribesAdapter(y))
-}
-
-// requireProtocolFor raises a job's required protocol version if older nodes could not read the
-// job's starting statistics. Older nodes cannot read version 3 of the statistics format, which
-// stores custom values for imputing missing data. The format version is read from the encoded
-// statistics, because the job's specification does not include it.
-func requireProtocolFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
-	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
-		spec.Protocol = max(spec.Protocol, protocol.ImputationValues.Version())
-	}
 }
 
 // checkImported applies to jobs that train an external model and request release variants. Building

@@ -14,19 +14,14 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Weights computes a digest of the weights in each given model file (see weightsDigest). The caller
 // attaches the result to a Raft command that refers to these files. Weights skips a file if its
-// digest is already in the state or if it cannot be read. It returns nil if all files are skipped,
-// or before protocol version 4.
+// digest is already in the state or if it cannot be read. It returns nil if all files are skipped.
 func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights {
 	s := rs.Replica.State()
-	if !protocol.WeightDigests.In(s.Speaks()) {
-		return nil
-	}
 	var files []*choirv1.FileWeights
 	for _, id := range blobs {
 		if len(id) != len(state.Digest{}) || !s.WeightsOf([32]byte(id)).IsZero() {

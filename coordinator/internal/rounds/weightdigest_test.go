@@ -17,6 +17,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
 )
 
 func safetensorsFile(header, body string) []byte {
@@ -73,17 +74,29 @@ func withOlderLeader(t *testing.T, test func(*testLeader, *choirv1.JobSpec, *mod
 	})
 }
 
-// push submits a job that starts from m, and returns the digest of the job's model file.
-func (l *testLeader) push(spec *choirv1.JobSpec, name string, m *model.Model) state.Digest {
+// storeStart makes m the starting model of a job, and returns the digest of the job's model file.
+func (l *testLeader) storeStart(spec *choirv1.JobSpec, name string, m *model.Model) state.Digest {
 	l.t.Helper()
 	spec.Name, spec.Model, spec.StartModel, spec.StartStatistics = name, name, nil, nil
 	file, err := m.Encode()
 	l.must(err)
 	l.must(l.StartFromFile(l.t.Context(), spec, file))
-	l.commit(&choirv1.Command{Weights: l.Weights(l.t.Context(), spec.StartModel),
-		Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{Spec: spec, By: "ada",
-			TimeMs: time.Now().UnixMilli()}}})
 	return state.Digest(spec.StartModel)
+}
+
+func submission(spec *choirv1.JobSpec) *choirv1.Command {
+	return &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{
+		Spec: spec, By: "ada", TimeMs: time.Now().UnixMilli()}}}
+}
+
+// push submits a job that starts from m, and returns the digest of the job's model file.
+func (l *testLeader) push(spec *choirv1.JobSpec, name string, m *model.Model) state.Digest {
+	l.t.Helper()
+	file := l.storeStart(spec, name, m)
+	cmd := submission(spec)
+	cmd.Weights = l.Weights(l.t.Context(), spec.StartModel)
+	l.commit(cmd)
+	return file
 }
 
 // After an upgrade, the weight digests of existing model files are added to the log. A deleted file
@@ -92,19 +105,26 @@ func (l *testLeader) push(spec *choirv1.JobSpec, name string, m *model.Model) st
 func TestWeightsOfOlderFiles(t *testing.T) {
 	withOlderLeader(t, func(l *testLeader, spec *choirv1.JobSpec, m *model.Model) {
 		files := map[string]state.Digest{}
+		// Store all files before submitting any job, so that no weights are recorded yet.
+		var specs []*choirv1.JobSpec
 		for i, name := range []string{"shop", "web", "unique", "later"} {
 			m.Params[0], spec.Alert = float32(max(i, 1)), float64(i)/10
-			files[name] = l.push(spec, name, m)
+			files[name] = l.storeStart(spec, name, m)
+			specs = append(specs, proto.CloneOf(spec))
+		}
+		for _, spec := range specs {
+			l.commit(submission(spec))
 		}
 		for _, name := range []string{"shop", "unique", "later"} {
 			l.must(l.blobs.Remove(files[name]))
 		}
 		l.blobs.DropCache()
+		l.lastStored.Store(nil)
 		weights := func(name string) state.Digest { return l.Replica.State().WeightsOf(files[name]) }
 		if !weights("web").IsZero() {
 			l.t.Error("protocol 3 has weights")
 		}
-		l.adopt(protocol.V4)
+		l.adopt(protocol.Floor)
 		l.newCommands()
 		l.tasks.Spawn(l.BackfillWeights)
 		l.pass(time.Hour)

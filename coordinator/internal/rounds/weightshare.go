@@ -7,7 +7,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/weight"
-	"choir.example/internal/protocol"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -18,7 +17,7 @@ import (
 // fixed set in it.
 func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	j := s.Jobs[job]
-	if j == nil || !protocol.WeightShares.In(s.Speaks()) {
+	if j == nil {
 		return
 	}
 	weightCap := j.MustSpec().WeightCap
