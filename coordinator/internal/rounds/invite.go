@@ -274,8 +274,8 @@ func (rs *Rounds) survey(
 	return rs.presence.Survey(ctx, s, j.Name, within)
 }
 
-// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job. Every
-// job needs at least the floor. A node of unknown version has 0, and passes the check.
+// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job.
+// Every job needs at least the floor. A node of unknown version has 0, and passes the check.
 func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
 	needs := max(spec.Protocol, protocol.Floor)
 	if speaks == 0 || speaks >= needs {
