@@ -263,7 +263,7 @@ func (rs *Rounds) survey(
 	ctx context.Context, s *state.State, j *state.Job, job *choirv1.JobSpec,
 ) presence.Statuses {
 	if j.Declared().Devices {
-		return rs.Survey(ctx, s, j, 0)
+		return rs.presence.Survey(ctx, s, j.Name, 0)
 	}
 	within := SeenWindow(job)
 	if j.LastClosed() == nil {
@@ -271,16 +271,16 @@ func (rs *Rounds) survey(
 		// nodes that were last seen long ago, so that they are not mistaken for such new nodes.
 		within = presence.Retention
 	}
-	return rs.Survey(ctx, s, j, within)
+	return rs.presence.Survey(ctx, s, j.Name, within)
 }
 
-// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job. An
-// absent node has version 0 and passes the check.
+// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job.
+// Every job needs at least the floor. A node of unknown version has 0, and passes the check.
 func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
-	if speaks == 0 || speaks >= protocol.Of(spec.Protocol) {
+	needs := max(spec.Protocol, protocol.Floor)
+	if speaks == 0 || speaks >= needs {
 		return nil
 	}
 	return fmt.Errorf("the node supports protocol version %d, but the job needs protocol version "+
-		"%d; upgrade choir on the node", speaks,
-		spec.Protocol)
+		"%d; upgrade choir on the node", speaks, needs)
 }
