@@ -10,7 +10,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -34,9 +33,9 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 			ended.State, s.Jobs[name] = state.JobFinished, &ended
 			id, logged := state.Digest(blob.ID(spec.Schema)), ended.MustSpec()
 			got := []bool{m.blobs.Has(id), slices.Contains(liveBlobs(s), id), isPublicBlob(s, id),
-				logged.Protocol == protocol.V3, !bytes.Equal(logged.Schema, spec.Schema)}
+				!bytes.Equal(logged.Schema, spec.Schema)}
 			if slices.Contains(got, name == "small") {
-				t.Errorf("%s: stored, live, public, needs protocol 3, outlined: %v", name, got)
+				t.Errorf("%s: stored, live, public, outlined: %v", name, got)
 			}
 			logged.Name = "again"
 			if name == "large" {

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/config/setting"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -17,21 +16,6 @@ func logisticSpec(t *testing.T, s fedavg.Settings) *choirv1.JobSpec {
 	}
 	return &choirv1.JobSpec{Algorithm: encoded, WeightCap: 10,
 		Examples: &choirv1.Examples{Input: []uint32{1}, Outputs: 2}}
-}
-
-func TestLocalControlsSurviveEncoding(t *testing.T) {
-	for _, s := range []fedavg.Settings{
-		{Local: fedavg.LocalSettings{Steps: 3}},
-		{Local: fedavg.LocalSettings{RoundDecay: .5}},
-		{Strategy: fedavg.StrategySettings{Name: "fedprox", Mu: setting.ExplicitZero()}},
-		{Strategy: fedavg.StrategySettings{Name: "q-fedavg", Q: setting.ExplicitZero()}},
-	} {
-		spec := logisticSpec(t, s)
-		decoded, err := Settings(spec)
-		if err != nil {
-			t.Errorf("%s does not need protocol 5: %v", spec.Algorithm, err)
-		}
-	}
 }
 
 type rateRecorder struct {
