@@ -48,7 +48,7 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 		s.Spec.Personalise, s.Spec.GateAnswers = false, false
 		s.Spec.Protocol = 3
 		if c.keys == sections {
-			s.Spec.Protocol = 2
+			s.Spec.Protocol = 0
 		}
 		b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s.Spec)
 		if got := fmt.Sprintf("%.6x", sha256.Sum256(b)); err != nil || got != c.want {
