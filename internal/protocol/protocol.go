@@ -2,12 +2,12 @@
 // the same way: the rules for applying the log, the commands in it, and the formats of tasks,
 // updates and releases.
 //
-// A federation is upgraded one machine at a time. Each build of choir therefore supports every
-// version up to Current, and the coordinators agree on the newest version that they all support.
-// Other packages do not compare version numbers. They check whether a version has the feature that
-// they need:
+// A federation is upgraded one machine at a time. Each build of choir works with peers from Floor
+// to Current, and refuses older ones. Only the state machine, the audit verifier and the readers of
+// stored files test a feature at or below the floor. Other packages test only newer features, and
+// refuse or wait instead of falling back:
 //
-//	if protocol.FixedSets.In(s.Speaks()) { … }
+//	if !protocol.JobKeys.In(s.Speaks()) { … }
 //
 // A change that an older build would misinterpret needs a new feature in features.go, in a protocol
 // version that has not been released yet. A release of choir adds at most one protocol version.
