@@ -352,6 +352,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Reason.code":        protocol.ReasonCodes,
 	"choir.v1.Reason.args":        protocol.ReasonCodes,
 	"choir.v1.Reason.text":        protocol.ReasonCodes,
+
+	"choir.v1.SubmitJob.keys": protocol.JobKeys,
 }
 
 // Needs returns the oldest protocol version that supports all fields of a command. The command must
@@ -378,14 +380,11 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	// This branch deliberately ignores the protocol version that the student model requires
-	// (jobspec.StudentNeeds). Requiring that version could invalidate a job that is already in a
-	// Raft log, and the log could then no longer be replayed.
 	if later > protocol.Oldest {
 		return max(base, later)
 	}
 	label := task.LabelKind(s.GetSchema())
-	return max(base, jobspec.StudentNeeds(s),
+	return max(base,
 		protocol.AllLabelKinds.NeededIf(label == schemas.Numeric ||
 			label != "" && label != schemas.Boolean && jobspec.Publishes(s)),
 		protocol.PredictionRules.NeededIf(s.GetUnseen() != "" || s.GetAlert() > 0),
