@@ -512,12 +512,6 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		}
-		spec := maskedJob(t, 1, logistic)
-		spec.Protocol = protocol.V2 // coordinators limited to V2 would treat the job as unmasked
-		_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
-		if err == nil {
-			t.Fatal("a masked job was accepted under protocol 2")
-		}
 		f.begin(maskedJob(t, 1, logistic))
 		j := f.finished()
 		f.sums(j, 1, f.nodes)

@@ -12,14 +12,7 @@ import (
 // Impossible combinations of two fields are rejected, and combinations right at the limit are
 // accepted.
 func TestCheckSpecHoldsFieldsTogether(t *testing.T) {
-	const hours = `{"name":"hours","unit":"row","label":"y","columns":[{"name":"y","kind":"boolean"},{"name":"at","kind":"time"},` +
-		`{"name":"day","kind":"category","categories":["monday","tuesday","wednesday","thursday","friday","saturday","sunday"],"part":"weekday","of":"at"}]}`
 	checkSpecs(t, usual, []checkedSpec{
-		{"a schema for newer nodes", "",
-			func(s *choirv1.JobSpec) { s.Schema, s.Protocol = []byte(hours), 2 }},
-		{"a schema that older nodes cannot read",
-			"job purchase: protocol is 1, but this job requires nodes with protocol version 2",
-			func(s *choirv1.JobSpec) { s.Schema = []byte(hours) }},
 		{"nothing for a student to learn from", "job purchase: student_rows is 0; expected 1 to 4194304",
 			func(s *choirv1.JobSpec) { s.StudentRows = 0 }},
 	})
@@ -41,13 +34,6 @@ func TestCheckSpecBoundsTheAlgorithm(t *testing.T) {
 		{"40 KiB", fits, padded(40<<10, 3)},
 		{"more", "algorithm must be valid JSON of 1 to 40960 bytes", padded(40<<10+1, 3)},
 	})
-	for size, want := range map[int]bool{16 << 10: false, 16<<10 + 1: true} {
-		s := usual()
-		padded(size, 0)(s)
-		if got := state.SpecNeeds(s); got >= 3 != want {
-			t.Errorf("%d bytes need protocol %d", size, got)
-		}
-	}
 }
 
 // Variants that cannot be built are rejected, as is a named student that does not match the
@@ -61,8 +47,6 @@ func TestCheckSpecOfVariants(t *testing.T) {
 			s.PrunePercent, s.GatePrunedPpm, s.Protocol = 99, 1,
 				2
 		}},
-		{"pruned for older nodes", "protocol is 1, but this job requires nodes with protocol version 2",
-			func(s *choirv1.JobSpec) { s.PrunePercent = 50 }},
 		{"nothing is left", "job purchase: prune is 100; expected 0 to 99",
 			func(s *choirv1.JobSpec) { s.PrunePercent, s.Protocol = 100, 2 }},
 		{"pruned without a release",

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
@@ -24,6 +23,9 @@ func (s *State) Speaks() uint32 { return protocol.Of(s.Protocol) }
 // fieldFeatures maps each field of a Raft command to the protocol feature that introduced it.
 // Fields that are not listed are allowed in every protocol version. Every new field must be added
 // here, or TestNewFieldsHaveAVersion fails.
+//
+// The fields up to protocol.Floor stay listed, because recorded logs contain commands that Apply
+// rejected for them.
 //
 // The adopt_protocol field is deliberately not listed. It activates a new protocol version, so it
 // must be allowed while the old version is still in use.
@@ -361,8 +363,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 // field would stop applying the log at that command.
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
-	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()),
-		orderNeeds(c.GetGiveOrder()),
+	needed := max(fieldsNeed(c.ProtoReflect()), spec.GetProtocol(), SpecNeeds(spec),
+		decisionNeeds(c.GetDecide()), orderNeeds(c.GetGiveOrder()),
 		protocol.Devices.NeededIf(c.GetCreateToken().GetRole() == device.Role))
 	// A job that disables the student model needs newer coordinators, but not newer nodes. This
 	// check is therefore not in SpecNeeds, which returns the protocol version that nodes need.
@@ -372,24 +374,14 @@ func Needs(c *choirv1.Command) uint32 {
 	return needed
 }
 
-// SpecNeeds returns the oldest protocol version that nodes must support to run a job.
+// SpecNeeds returns the oldest protocol version that nodes must support to run a job. Of the
+// features up to the floor it tests only the label's kind, because a job of the oldest version
+// treats other labels differently.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
-	base := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()))
-	later := max(
-		protocol.MinGain.NeededIf(s.GetMinGainPpm() > 0),
-		protocol.ImportedModels.NeededIf(s.GetImported()),
-		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
-	)
-	if later > protocol.Oldest {
-		return max(base, later)
-	}
 	label := task.LabelKind(s.GetSchema())
-	return max(base,
+	return max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()),
 		protocol.AllLabelKinds.NeededIf(label == schemas.Numeric ||
-			label != "" && label != schemas.Boolean && jobspec.Publishes(s)),
-		protocol.PredictionRules.NeededIf(s.GetUnseen() != "" || s.GetAlert() > 0),
-		protocol.SmallVariants.NeededIf(s.GetPrunePercent() > 0),
-	)
+			label != "" && label != schemas.Boolean && jobspec.Publishes(s)))
 }
 
 // algorithmNeeds returns the oldest protocol version that supports a job's algorithm.
@@ -401,71 +393,9 @@ func algorithmNeeds(settings []byte) uint32 {
 	return jobspec.Needs(&s)
 }
 
-// SchemaNeeds returns the oldest protocol version that supports a job's schema.
-func SchemaNeeds(schema []byte) uint32 {
-	var s struct {
-		Label      string
-		Image      json.RawMessage
-		LabelDelay json.RawMessage
-		SplitBy    json.RawMessage
-		Baskets    json.RawMessage
-		History    json.RawMessage
-		Columns    []struct {
-			Kind            schemas.Kind
-			Name, Of, By    string
-			Hashed, Part    json.RawMessage
-			Open, Key       json.RawMessage
-			Zone            json.RawMessage
-			Keep, Encoder   json.RawMessage
-			OneOf, Filled   json.RawMessage
-			Duration, Since json.RawMessage
-			Group, Inherit  json.RawMessage
-			Entity, Remarks json.RawMessage
-			Session, Event  json.RawMessage
-			Search          json.RawMessage
-		}
-	}
-	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
-		// A malformed schema is rejected elsewhere.
-		return protocol.Oldest
-	}
-	version := max(protocol.RichInputs.NeededIf(s.Image != nil),
-		protocol.Totals.NeededIf(s.History != nil && hasTotals(schema)),
-		protocol.OrderExports.NeededIf(s.LabelDelay != nil),
-		protocol.Baskets.NeededIf(s.Baskets != nil),
-		protocol.PeriodSplits.NeededIf(s.SplitBy != nil),
-		protocol.HistoryFeatures.NeededIf(s.History != nil))
-	var inline, gathered bool
-	var receipt, buyer string
-	for _, c := range s.Columns {
-		rich := slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind)
-		extended := c.Open != nil || c.Key != nil || c.Kind == schemas.Image
-		derived := c.OneOf != nil || c.Filled != nil || c.Duration != nil || c.Since != nil
-		version = max(version,
-			protocol.OrderExports.NeededIf(derived || c.Group != nil || c.Inherit != nil),
-			protocol.RichInputs.NeededIf(rich || c.Hashed != nil || c.Part != nil),
-			protocol.ExtendedColumns.NeededIf(extended),
-			protocol.TimeZones.NeededIf(c.Zone != nil),
-			protocol.Remarks.NeededIf(c.Remarks != nil),
-			protocol.EventLogs.NeededIf(c.Session != nil || c.Event != nil || c.Search != nil),
-			protocol.LanguageModels.NeededIf(c.Name == s.Label && c.Kind == schemas.Text),
-			protocol.TextEncoders.NeededIf(c.Keep != nil || c.Encoder != nil),
-		)
-		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil),
-			protocol.Totals.NeededIf(c.Entity != nil && c.Keep != nil))
-		inline = inline || c.Kind == schemas.Sequence && c.Of == ""
-		gathered = gathered || c.Of == s.Label
-		if c.Group != nil && c.Kind == schemas.Key {
-			receipt = c.Name
-		}
-		if c.Of == s.Label {
-			buyer = c.By
-		}
-	}
-	version = max(version, protocol.AnonymousBaskets.NeededIf(buyer != "" && buyer == receipt))
-	histories := inline && !gathered && task.LabelKind(schema) == schemas.ID
-	return max(version, protocol.InlineHistories.NeededIf(histories))
-}
+// SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each key
+// that needs a version above protocol.Floor, with Feature.NeededIf. None does yet.
+func SchemaNeeds([]byte) uint32 { return protocol.Oldest }
 
 func fieldsNeed(m protoreflect.Message) uint32 {
 	needed := uint32(protocol.Oldest)

@@ -56,22 +56,6 @@ func TestNewFieldsHaveAVersion(t *testing.T) {
 	}
 }
 
-// Versions limited to protocol V1 reject the setting, so this version also rejects it until V2 is
-// in force.
-func TestNewSettingsOfAnAlgorithmNeedAProtocol(t *testing.T) {
-	for settings, want := range map[string]uint32{
-		`{"local":{"epochs":2}}`:              protocol.V1,
-		`{"local":{"logit_adjustment":true}}`: protocol.V2,
-		`{"local":`:                           protocol.V1,
-	} {
-		spec := &choirv1.JobSpec{Algorithm: []byte(settings)}
-		c := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{Spec: spec}}}
-		if n := Needs(c); n != want {
-			t.Errorf("%s needs protocol %d, want %d", settings, n, want)
-		}
-	}
-}
-
 func TestNeedsLooksInsideMessagesAndLists(t *testing.T) {
 	spec := &choirv1.JobSpec{Where: []*choirv1.LabelMatch{{Label: "region"}}}
 	c := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{Spec: spec}}}
@@ -81,36 +65,6 @@ func TestNeedsLooksInsideMessagesAndLists(t *testing.T) {
 	spec.Protocol = 1
 	if n := Needs(c); n != protocol.V2 {
 		t.Errorf("a job with a new field needs protocol %d", n)
-	}
-}
-
-// Versions limited to protocol V1 reject a schema with such columns, so this version also rejects
-// it until V2 is in force.
-func TestNewKeysOfASchemaNeedAProtocol(t *testing.T) {
-	const schema = `{"name":"shop","columns":[{"name":"at","kind":"time"},{"name":"x",%s},{"name":"buys","kind":"boolean"}],"label":"buys","unit":"visit"}`
-	for column, want := range map[string]uint32{
-		`"kind":"numeric","max":9`:                             protocol.V1,
-		`"kind":"category","categories":["a"]`:                 protocol.V1,
-		`"kind":"id","min":1,"max":9`:                          protocol.V2,
-		`"kind":"id","min":1,"max":2,"categories":["u1","u2"]`: protocol.V2,
-		`"kind":"id","min":1,"max":9,"hashed":true`:            protocol.V2,
-		`"kind":"category","categories":["a"],"open":true`:     protocol.V3,
-		`"kind":"id","min":1,"max":9,"hashed":false`:           protocol.V2,
-		`"kind":"category","categories":["1","2","3","4","5","6","7","8","9","10","11","12"],"part":"month","of":"at"`: protocol.V2,
-	} {
-		spec := &choirv1.JobSpec{Schema: fmt.Appendf(nil, schema, column)}
-		c := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{Spec: spec}}}
-		if n := Needs(c); n != want {
-			t.Errorf("%s needs protocol %d, want %d", column, n, want)
-		}
-		s := New()
-		if err := s.checkProtocol(c); errors.Is(err, ErrProtocol) != (want > protocol.V1) {
-			t.Errorf("%s in protocol 1: %v", column, err)
-		}
-		s.Protocol = protocol.V2
-		if (s.checkProtocol(c) != nil) != (want > protocol.V2) {
-			t.Errorf("%s in protocol 2: %v", column, s.checkProtocol(c))
-		}
 	}
 }
 

@@ -36,11 +36,6 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		return fmt.Errorf("job %s was deleted, but its name %w and cannot be reused",
 			c.Spec.Name, ErrExists)
 	}
-	if p := c.Spec.Protocol; p > t.Speaks() {
-		return fmt.Errorf("job %s: %w: the job requires protocol version %d, but the coordinators have "+
-			"agreed on protocol version %d",
-			c.Spec.Name, ErrProtocol, p, t.Speaks())
-	}
 	if err := t.checkQuery(c); err != nil {
 		return err
 	}
