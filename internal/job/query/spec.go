@@ -23,7 +23,7 @@ func (q *Question) Spec(
 	name string, schema *schemas.Schema, minimumCohort uint32,
 ) *choirv1.JobSpec {
 	return &choirv1.JobSpec{Name: name, Model: name, Schema: schema.WithoutKeys().Encode(),
-		Query: q.Encode(), Protocol: protocol.Queries.Version(), Algorithm: []byte("{}"),
+		Query: q.Encode(), Protocol: protocol.Floor, Algorithm: []byte("{}"),
 		Publish: "none", WeightCap: Weight, MinimumCohort: minimumCohort, PresentPercent: 1,
 		MaxAttempts: 2, WaitMs: 3e3, DurationMs: 30e3, LongestMs: 600e3}
 }
