@@ -10,7 +10,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -21,7 +20,6 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
 		m := f.member("c1")
-		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		for name, size := range map[string]int{"small": 63 << 10, "large": 64 << 10} {
 			spec := testJob(t, 1)
 			schema, err := schemas.ParseSchema(spec.Schema)
@@ -35,9 +33,9 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 			ended.State, s.Jobs[name] = state.JobFinished, &ended
 			id, logged := state.Digest(blob.ID(spec.Schema)), ended.MustSpec()
 			got := []bool{m.blobs.Has(id), slices.Contains(liveBlobs(s), id), isPublicBlob(s, id),
-				logged.Protocol == protocol.V3, !bytes.Equal(logged.Schema, spec.Schema)}
+				!bytes.Equal(logged.Schema, spec.Schema)}
 			if slices.Contains(got, name == "small") {
-				t.Errorf("%s: stored, live, public, needs protocol 3, outlined: %v", name, got)
+				t.Errorf("%s: stored, live, public, outlined: %v", name, got)
 			}
 			logged.Name = "again"
 			if name == "large" {

@@ -36,11 +36,6 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		return fmt.Errorf("job %s was deleted, but its name %w and cannot be reused",
 			c.Spec.Name, ErrExists)
 	}
-	if p := c.Spec.Protocol; p > t.Speaks() {
-		return fmt.Errorf("job %s: %w: the job requires protocol version %d, but the coordinators have "+
-			"agreed on protocol version %d",
-			c.Spec.Name, ErrProtocol, p, t.Speaks())
-	}
 	if err := t.checkQuery(c); err != nil {
 		return err
 	}
@@ -68,6 +63,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 		PrivateOnly: protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(c.Spec), parsed: parsed,
 		Backtest: baseline.BacktestOf(c.Backtest), TableSettings: c.TableSettings, Routine: routine,
+		Keys: c.Keys,
 	}
 	t.indexJob(t.Jobs[c.Spec.Name], scopeOf(c, d))
 	if d.Query {

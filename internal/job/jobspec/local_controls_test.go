@@ -4,8 +4,6 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/config/setting"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -18,21 +16,6 @@ func logisticSpec(t *testing.T, s fedavg.Settings) *choirv1.JobSpec {
 	}
 	return &choirv1.JobSpec{Algorithm: encoded, WeightCap: 10,
 		Examples: &choirv1.Examples{Input: []uint32{1}, Outputs: 2}}
-}
-
-func TestLocalControlsNeedProtocol5(t *testing.T) {
-	for _, s := range []fedavg.Settings{
-		{Local: fedavg.LocalSettings{Steps: 3}},
-		{Local: fedavg.LocalSettings{RoundDecay: .5}},
-		{Strategy: fedavg.StrategySettings{Name: "fedprox", Mu: setting.ExplicitZero()}},
-		{Strategy: fedavg.StrategySettings{Name: "q-fedavg", Q: setting.ExplicitZero()}},
-	} {
-		spec := logisticSpec(t, s)
-		decoded, err := Settings(spec)
-		if err != nil || Needs(decoded) != protocol.V5 {
-			t.Errorf("%s does not need protocol 5: %v", spec.Algorithm, err)
-		}
-	}
 }
 
 type rateRecorder struct {

@@ -34,7 +34,8 @@ func Outline(spec *choirv1.JobSpec) error {
 	}
 	id := blob.ID(spec.Schema)
 	spec.Schema, spec.SchemaBlob = label.Encode(), id[:]
-	spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
+	// The state machine rejects an outline that states one of the oldest versions.
+	spec.Protocol = max(spec.Protocol, protocol.Floor)
 	return nil
 }
 
