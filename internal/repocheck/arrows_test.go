@@ -39,8 +39,7 @@ var base = []string{
 // shared lists the packages that coordinators, nodes and all higher layers may import.
 var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}
 
-// workflows is the directory of the packages that implement commands. It is under internal but is
-// not shared: only the commands may import it.
+// workflows is the directory of the packages that implement commands.
 const workflows = "cmd/choir/internal/workflow"
 
 // evalCore is the package of metrics and statistical tests. Unlike its subpackages, it is in a
@@ -83,7 +82,8 @@ var layers = map[string][]string{
 	"internal/sealedfile":       {"privacy/seal"},
 	"internal/textencoder":      {"model"},
 	"internal/testutil":         {"internal/rpc", "proto"},
-	workflows:                   sharedAnd("coordinator", "node", "simulate"),
+	workflows: sharedAnd("coordinator", "node", "simulate", "cmd/choir/internal/hub",
+		"cmd/choir/internal/matrixfile"),
 
 	"internal/present/metricfmt": {"model", "internal/eval/scorecard", "internal/predict/personal",
 		"proto"},
@@ -240,9 +240,6 @@ func TestArrows(t *testing.T) {
 			allowed = []string{layer}
 		}
 		denied := unreachable[layer]
-		if !underAny(path, []string{workflows, "cmd/choir"}) {
-			denied = slices.Concat(denied, []string{workflows})
-		}
 		for _, dependency := range p.Deps {
 			reached, ours := strings.CutPrefix(dependency, module)
 			if reached == evalCore && hasModel {
@@ -273,6 +270,28 @@ func TestDataLayer(t *testing.T) {
 		for _, above := range dataPackages[highest+1:] {
 			if slices.Contains(p.Deps, module+above) {
 				t.Errorf("%s reaches %s, which is above %s", path, above, dataPackages[highest])
+			}
+		}
+	}
+}
+
+// topFolders lists the top folders of the product, lowest first.
+var topFolders = []string{"proto", "internal", "privacy", "model", "fedavg", "coordinator", "node",
+	"simulate", "cmd"}
+
+// Package internal holds code both below and above the public libraries. No other folder imports
+// one that is above it.
+func TestOnlyThreeImportsPointUpwards(t *testing.T) {
+	allowed := []string{"internal privacy", "internal model", "internal fedavg"}
+	for _, p := range listPackages(t) {
+		from, _, _ := strings.Cut(strings.TrimPrefix(p.ImportPath, module), "/")
+		rank := slices.Index(topFolders, from)
+		for _, full := range p.Imports {
+			imported, ours := strings.CutPrefix(full, module)
+			to, _, _ := strings.Cut(imported, "/")
+			upwards := ours && rank >= 0 && slices.Index(topFolders, to) > rank
+			if upwards && !slices.Contains(allowed, from+" "+to) {
+				t.Errorf("%s imports %s, which is in a higher folder", p.ImportPath, imported)
 			}
 		}
 	}
