@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -109,7 +109,7 @@ func startShop(ctx context.Context, name string) error {
 	text, errText := os.ReadFile("all.token")
 	token, errToken := seal.ParseToken(strings.TrimSpace(string(text)))
 	rows, errRows := os.ReadFile("rows/sessions.csv")
-	schema, errSchema := data.ShopSchema()
+	schema, errSchema := samples.ShopSchema()
 	if err := cmp.Or(errText, errToken, errRows, errSchema); err != nil {
 		return err
 	}

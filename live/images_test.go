@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
@@ -108,7 +110,7 @@ func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for _, row := range data.SplitFor(s, rows, rows[:1], 0).Train {
+	for _, row := range datasets.SplitFor(s, rows, rows[:1], 0).Train {
 		images = append(images, number[&row[0]])
 	}
 	return images
@@ -189,7 +191,7 @@ func (s *site) imageFederation(p *pictures) {
 func fashionPictures(t *testing.T) (p pictures) {
 	p = pictures{shape: []int{28, 28}, classes: 10, nodes: 10}
 	var err error
-	if p.train, p.test, err = data.FashionMNIST(fashionDir()); err != nil {
+	if p.train, p.test, err = samples.FashionMNIST(fashionDir()); err != nil {
 		t.Fatal(err)
 	}
 	return p

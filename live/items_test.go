@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // A shop's customers buy items in a fixed order. Three nodes learn this order by federated
@@ -95,7 +95,7 @@ func BenchmarkLatencyOfShop(b *testing.B) {
 	s, url, body := served(b)
 	vegeta(b, url, body, 500, loadTime)().report(b, "table-p99-ms")
 
-	p, err := data.ReadPurchases()
+	p, err := samples.ReadPurchases()
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -27,10 +27,10 @@ func (s *site) metrics(name string) series {
 	if err != nil || code != http.StatusOK {
 		s.t.Fatalf("%s /metrics: %d %v", name, code, err)
 	}
-	return samples(s.t, body)
+	return metricSamples(s.t, body)
 }
 
-func samples(t testing.TB, body string) series {
+func metricSamples(t testing.TB, body string) series {
 	t.Helper()
 	out := series{}
 	for line := range strings.Lines(body) {
@@ -252,7 +252,7 @@ func TestRemoteMetrics(t *testing.T) {
 		_, err = body.ReadFrom(reply.Body)
 		_ = reply.Body.Close()
 		if err != nil || reply.StatusCode != http.StatusOK ||
-			!samples(t, body.String()).has("choir_build_info", "") {
+			!metricSamples(t, body.String()).has("choir_build_info", "") {
 			t.Errorf("%s: %d %v\n%.500s", name, reply.StatusCode, err, body.String())
 		}
 	}

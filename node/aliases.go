@@ -1,8 +1,6 @@
 package node
 
 import (
-	"io"
-
 	"choir.example/node/inference"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/masking"
@@ -10,7 +8,6 @@ import (
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/worker"
 	"choir.example/node/store"
-	"choir.example/privacy/seal"
 )
 
 // Aliases for types that appear in Status but are defined in the node's internal packages.
@@ -119,16 +116,3 @@ func DefaultShares() Shares { return store.DefaultShares() }
 // ParseShares parses the percentage of rows in each split, such as "70/20/10". It calls
 // store.ParseShares.
 func ParseShares(text string) (Shares, error) { return store.ParseShares(text) }
-
-// OpenStore opens the store in a node's directory. It creates the store and the data key if they do
-// not exist.
-func OpenStore(dir string, rand io.Reader) (*Store, error) {
-	box, err := Deps{Rand: rand}.dataKey(dir)
-	if err != nil {
-		return nil, err
-	}
-	return store.Open(dir, box)
-}
-
-// OpenStoreUnder is like OpenStore but uses the given data key. It calls store.Open.
-func OpenStoreUnder(dir string, box *seal.Box) (*Store, error) { return store.Open(dir, box) }

@@ -32,9 +32,6 @@ func TestLostDataKeyIsNotReplaced(t *testing.T) {
 		if !errors.Is(err, seal.ErrKeyLost) {
 			t.Errorf("%s: %v", file, err)
 		}
-		if _, err := OpenStore(dir, rand.Reader); !errors.Is(err, seal.ErrKeyLost) {
-			t.Errorf("%s: the store opens: %v", file, err)
-		}
 		if _, err := os.Stat(filepath.Join(dir, "keys")); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: keys were made: %v", file, err)
 		}

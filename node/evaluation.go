@@ -44,11 +44,6 @@ func (e LocalEvaluation) String() string {
 		Local: e.Alone, Personal: e.Personal, Baskets: e.Baskets}.String()
 }
 
-// Worth is the former name of [LocalEvaluation].
-//
-// Deprecated: Use LocalEvaluation.
-type Worth = LocalEvaluation
-
 // RefusedRelease describes a release that the node has rejected and does not serve.
 // See [choir.example/node/internal/acceptance.RefusedRelease].
 type RefusedRelease = acceptance.RefusedRelease

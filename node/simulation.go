@@ -15,14 +15,8 @@ import (
 // Simulation drives the nodes of an experiment. These nodes run in one process and have no data of
 // their own. They take turns to use a small number of training workspaces (see Slot). The
 // Simulation supplies their examples and decides when and how much they train. Nodes call it
-// concurrently. See [Lab].
-type Simulation = Lab
-
-// Lab is the former name of Simulation. Simulation is declared as an alias of Lab, rather than the
-// reverse, because fields in other packages have the type Lab.
-//
-// Deprecated: Use Simulation.
-type Lab interface {
+// concurrently.
+type Simulation interface {
 	// Part determines how a node participates in a round. `epochs` is the number of local epochs to
 	// train, or 0 to use the job's setting. If `absent` is not empty, the node sends no update in
 	// that round, and reports that text as its reason.
@@ -59,11 +53,6 @@ type Slot struct {
 // Saturated returns how many coordinates of the last update were outside the range of the
 // quantisation grid.
 func (p *Slot) Saturated() int { return p.inner.Saturated() }
-
-// Place is the former name of [Slot].
-//
-// Deprecated: Use Slot.
-type Place = Slot
 
 // environment holds the behaviour that differs between a deployed and a simulated node. It is
 // created once, by New.

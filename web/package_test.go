@@ -21,10 +21,10 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 func must[T any](v T, err error) T {
@@ -82,7 +82,7 @@ func TestPackageHasLicences(t *testing.T) {
 func TestModule(t *testing.T) {
 	tier.Web.Require(t)
 	dir := install(t)
-	ids := (&data.Purchases{Items: make([]string, 3)}).Schema(2)
+	ids := (&samples.Purchases{Items: make([]string, 3)}).Schema(2)
 	ids.LabelColumn().Categories = []string{"a", "1152921504606847000", "1152921504606847001"}
 	spec := must(model.Head{}.Spec(model.DefaultArchitecture(ids), ids.Input(), 4, 4))
 	pets := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{2, 2, 3},

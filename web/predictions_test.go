@@ -46,7 +46,7 @@ func examples() (all []example) {
 			r := must(predict.Load(must(os.ReadFile(filepath.Join(tier.Setting("MODELS"), file)))))
 			questions := baskets()
 			if name != "recommend" {
-				questions = samples(name, r.Inputs)
+				questions = shopRows(name, r.Inputs)
 			}
 			all = append(all, example{"models/" + file, questions, r})
 		}
@@ -54,8 +54,8 @@ func examples() (all []example) {
 	return all
 }
 
-// samples reads rows of examples/shop.
-func samples(name string, inputs []string) (all []question) {
+// shopRows reads rows of examples/shop.
+func shopRows(name string, inputs []string) (all []question) {
 	text := must(os.ReadFile(filepath.Join("..", "examples", "shop", name, "sample.csv")))
 	rows := must(csv.NewReader(bytes.NewReader(text)).ReadAll())
 	for _, row := range rows[1:51] {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // The schemas in examples/shop are those of the demos.
@@ -16,10 +16,10 @@ func TestShopExamplesHaveTheSchemasOfTheDemos(t *testing.T) {
 	t.Parallel()
 	for name, table := range map[string]string{"questions": "questions", "risk": "loans",
 		"delivery": "trips", "purchase": ""} {
-		want, err := data.ShoppersSchema()
+		want, err := samples.ShoppersSchema()
 		if table != "" {
-			var builtIn *data.Table
-			if builtIn, err = data.ReadTable(table); err == nil {
+			var builtIn *samples.Table
+			if builtIn, err = samples.ReadTable(table); err == nil {
 				want = builtIn.Schema
 			}
 		}

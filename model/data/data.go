@@ -1,7 +1,6 @@
 // Package data reads and describes training data. A [Schema] defines the meaning of each column of
 // a file, and the readers validate files against it. Federated [Statistics] standardise the
-// features without any row leaving its node. The package also has readers for public data sets, and
-// built-in sample data.
+// features without any row leaving its node.
 //
 //	schema, err := data.ParseSchema(json)
 //	err = data.ReadCSV(file, "sessions.csv", schema, func(line int, row data.Row) error { … })

@@ -9,39 +9,40 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
 
 const orders = "shop;price;returned\na;1,5;yes\nb;2,5;no\na;4;no\n"
 
 func TestOptionsReachEveryMethodOfAFormat(t *testing.T) {
-	format, how, err := data.Options{Format: "csv", Numbers: data.NumbersComma}.How()
+	format, how, err := data.Options{Format: "csv", Numbers: dialects.NumbersComma}.How()
 	if err != nil || format != data.FormatCSV {
 		t.Fatal(format, err)
 	}
 	file := func() io.ReadSeeker { return strings.NewReader(orders) }
-	d, err := format.DraftFor(file(), "f", how, data.DraftOptions{Label: "returned"})
+	schema, err := data.ParseSchema([]byte(`{"name": "orders", "unit": "order", "label": "returned",
+		"ignore": ["shop"], "columns": [
+			{"name": "price", "kind": "numeric", "max": 100, "required": true},
+			{"name": "returned", "kind": "boolean", "required": true}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := format.Check(file(), "f", d.Schema, how); err != nil {
+	if _, err := format.Check(file(), "f", schema, how); err != nil {
 		t.Error(err)
 	}
-	var plain bytes.Buffer
-	rows, _, err := format.Plain(file(), "f", d.Schema, how, &plain)
-	if err != nil || rows != 3 || !strings.Contains(plain.String(), "a,1.5,TRUE") {
-		t.Errorf("%q, %v", plain.String(), err)
-	}
 	var shops []string
-	err = format.Column(file(), "f", d.Schema, "shop", func(_ int, text string) error {
+	err = format.ColumnOf(file(), "f", schema, how, "shop", func(_ int, text string) error {
 		shops = append(shops, text)
 		return nil
 	})
 	if err != nil || !slices.Equal(shops, []string{"a", "b", "a"}) {
 		t.Errorf("%q, %v", shops, err)
 	}
-	_, err = format.Read(file(), "f", d.Schema, data.CSV{}, nil)
-	if !errors.Is(err, data.ErrDecimalComma) || !errors.As(err, new(*data.BadRow)) {
+	_, err = format.Read(file(), "f", schema, data.CSV{}, nil)
+	if !errors.Is(err, validate.ErrDecimalComma) || !errors.As(err, new(*validate.BadRow)) {
 		t.Errorf("without the option: %v", err)
 	}
 }
@@ -52,7 +53,7 @@ func TestReadCSVAlsoReadsParquetAndWorkbooks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d, err := data.Format("").Draft(bytes.NewReader(file), name, data.CSV{})
+		d, err := infer.FromReader("", bytes.NewReader(file), name, data.CSV{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,16 +19,6 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// Baseline trains the job's model directly on the given rows, without a federation. It computes
-// column statistics from these rows only. It makes one pass over the rows for each of the job's
-// rounds, so that it visits each row as often as federated training does.
-func Baseline(
-	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row,
-	name string,
-) (*model.Model, error) {
-	return trainBaseline(ctx, spec, schema, nil, datasets.Parts{Train: rows}, name)
-}
-
 // trainBaseline trains the job's model on the given rows without a federation. If `statistics` is
 // nil, it computes column statistics from the training rows. The number of passes over the rows is
 // capped at the job's number of rounds, because demos run fewer rounds than a normal job.
@@ -67,24 +57,6 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 		return nil, err
 	}
 	return m, nil
-}
-
-// Compared holds a model's metrics on the rows of all nodes. The `Held` field has the test metrics,
-// which appear in the report's final table. The `Validation` field has the validation metrics,
-// which can be compared with the metrics of each training round.
-type Compared struct {
-	Held       Score
-	Validation Validated
-}
-
-// Baselines trains a local model on each node's rows (one element of parts per node), and a pooled
-// model on all rows. It evaluates each model on the rows of all nodes. It returns the mean metrics
-// of the local models, and the metrics of the pooled model.
-func Baselines(
-	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
-) (local, central Compared, err error) {
-	alone, together, err := descriptions[0].baselines(ctx, spec, schema, parts)
-	return alone.toCompared(), together.toCompared(), err
 }
 
 // baselines trains a local model on each node's rows and a pooled model on all rows. It returns the

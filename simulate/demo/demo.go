@@ -86,7 +86,6 @@ func (d *demo) run(ctx context.Context) (_ *DemoResult, err error) {
 		}
 	}
 	d.checkResult()
-	d.result.fillLegacyFields()
 	d.result.Seconds = time.Since(start).Seconds()
 	return d.result, d.writeReport()
 }

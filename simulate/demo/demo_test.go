@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -19,6 +21,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/internal/fixture"
+	"choir.example/simulate/partition"
 )
 
 // runDemo runs a short demo and fails the test if the demo finds a problem.
@@ -111,9 +114,9 @@ func TestSeedDecidesTheModel(t *testing.T) {
 		t.Errorf("models of one seed: %+v, %+v", killed.Model, alone.Model)
 	}
 	for i, v := range killed.Variants {
-		if w := alone.Variants[i]; v.Bytes != w.Bytes || v.AUC != w.AUC {
-			t.Errorf("variant %s: %d bytes AUC %v, then %d bytes AUC %v", v.Name, v.Bytes, v.AUC, w.Bytes,
-				w.AUC)
+		if w := alone.Variants[i]; v.Bytes != w.Bytes || v.Figure != w.Figure {
+			t.Errorf("variant %s: %d bytes AUC %v, then %d bytes AUC %v", v.Name, v.Bytes, v.Figure,
+				w.Bytes, w.Figure)
 		}
 	}
 	if killed.Model.Digest == other.Model.Digest {
@@ -127,7 +130,7 @@ func TestMissedGateFailsTheDemo(t *testing.T) {
 	t.Parallel()
 	d := testDemo(t, 2)
 	d.spec.StudentEpochs = 0 // an untrained student
-	r, err := d.run(fixture.Context(t))
+	r, err := d.run(testseed.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,10 +154,17 @@ func TestMissedGateFailsTheDemo(t *testing.T) {
 func TestPublicValidationSet(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
-	schema, parts := fixture.Parts(t, 2, 0)
+	schema, rows, regions, err := samples.Shoppers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var parts []datasets.Parts
+	for _, own := range partition.Rows(rows, regions, 2, 0) {
+		parts = append(parts, datasets.Split(schema, own, 0))
+	}
 	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{
 		Dir: t.TempDir(), Cluster: "test", Coordinators: 1, Schema: schema, Parts: parts,
-		Network: federation.NewNetwork(), Log: fixture.Log(t),
+		Network: federation.NewNetwork(), Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -166,7 +176,7 @@ func TestPublicValidationSet(t *testing.T) {
 	}
 	spec := federation.PurchaseJob(schema, len(parts), 2, 0)
 	spec.StudentRows, spec.StudentEpochs, spec.GateStudentPpm = 500, 2, 1_000_000
-	ctx := fixture.Context(t)
+	ctx := testseed.Context(t)
 	if _, err := f.Operator().SubmitJob(ctx,
 		&choirv1.SubmitJobRequest{Spec: spec, Validation: public.Bytes()}); err != nil {
 		t.Fatal(err)
@@ -239,9 +249,12 @@ func TestDemoKeepsVerifiableFiles(t *testing.T) {
 			t.Errorf("the page does not name variant %s", v.Name)
 		}
 	}
-	if r.Prediction.ModelVersion != "1" ||
-		!(r.Prediction.Probability > 0 && r.Prediction.Probability < 1) {
-		t.Errorf("prediction %+v", r.Prediction)
+	isProbability := func(o Output) bool {
+		p, _ := o.Value.(float64)
+		return o.Name == "probability" && p > 0 && p < 1
+	}
+	if r.Prediction.ModelVersion != "1" || !slices.ContainsFunc(r.Outputs, isProbability) {
+		t.Errorf("prediction %+v, outputs %+v", r.Prediction, r.Outputs)
 	}
 	if len(stages) < 5 {
 		t.Errorf("progress was shown %d times", len(stages))
@@ -260,7 +273,7 @@ func TestDemoPageHoldsNoRow(t *testing.T) {
 	rows := d.parts[0].Train
 	copy(rows, s.Plant(d.schema, rows[:5]))
 	copy(d.parts[0].Validation, s.Plant(d.schema, d.parts[0].Validation[:5]))
-	if _, err := d.run(fixture.Context(t)); err != nil {
+	if _, err := d.run(testseed.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	released, err := filepath.Glob(filepath.Join(d.cfg.Dir, federation.NodeName(0), "release-*.choir"))

@@ -16,19 +16,6 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Score holds a model's metrics on held-out rows.
-type Score struct {
-	AUC      float64 `json:"auc"`
-	Accuracy float64 `json:"accuracy"`
-}
-
-// Measure computes the exact AUC and accuracy of a binary classifier on rows.
-func Measure(m *model.Model, rows []schemas.Row) Score {
-	outputs, y := predict(m, rows)
-	return Score{AUC: model.ExactAUC(outputs, y),
-		Accuracy: model.Measure(outputs, 1, y).Accuracy()}
-}
-
 // predict returns a model's outputs for rows, and their labels.
 func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
 	x, y := m.Statistics.Matrix(rows)
@@ -112,20 +99,6 @@ func findMetric(all []Figure, key string) float64 {
 	return 0
 }
 
-// toCompared converts the metrics to a Compared, the older result type, which supports only binary
-// classification.
-func (t Training) toCompared() Compared {
-	return Compared{t.score(), toValidated(t.Validation)}
-}
-
-func (t Training) score() Score {
-	return Score{findMetric(t.Held, "auc"), findMetric(t.Held, "accuracy")}
-}
-
-func toValidated(f []Figure) Validated {
-	return Validated{findMetric(f, "auc"), findMetric(f, "loss")}
-}
-
 // evaluateVariants downloads each released variant and evaluates it on the held-out rows of all
 // nodes.
 func (d *demo) evaluateVariants(ctx context.Context) error {
@@ -157,9 +130,8 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("evaluate variant %s: %w", v.Name, err)
 		}
-		score := evaluated.score()
 		found := DemoVariant{
-			Name: v.Name, Bytes: len(body), AUC: score.AUC, Accuracy: score.Accuracy,
+			Name: v.Name, Bytes: len(body),
 			Digest: fmt.Sprintf("%x", v.Blob), Figure: evaluated.Held[0],
 		}
 		d.result.Released = append(d.result.Released, found)

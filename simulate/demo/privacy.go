@@ -69,18 +69,18 @@ func (d *demo) trainWithoutPrivacy(ctx context.Context) (err error) {
 		return err
 	}
 	err = other.evaluateVariants(ctx)
-	other.result.fillLegacyFields()
-	d.result.Privacy.Unprotected = other.result.Metrics.Federated.AUC
+	d.result.Privacy.Unprotected = other.result.auc("federated")
 	return err
 }
 
 // PrivacyLine describes how much differential privacy lowered the AUC, what the privacy guarantee
 // covers, and how well the model is calibrated. It returns "" if the demo was not private.
 func (r *DemoResult) PrivacyLine() string {
-	p, auc, alone := r.Privacy, r.Metrics.Federated.AUC, r.Metrics.LocalMean.AUC
+	p := r.Privacy
 	if p == nil {
 		return ""
 	}
+	auc, alone := r.auc("federated"), r.auc("local_mean")
 	line := fmt.Sprintf("epsilon %v (delta %v) lowers the AUC by %s (from %s without privacy) and "+
 		"protects a single session in one region, not a whole visitor or region", p.Epsilon, p.Delta,
 		format.Metric(p.Unprotected-auc), format.Metric(p.Unprotected))

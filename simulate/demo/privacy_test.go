@@ -13,7 +13,7 @@ import (
 func TestPrivateDemo(t *testing.T) {
 	tier.Long.Require(t)
 	r := runDemo(t, func(cfg *DemoConfig) { cfg.Epsilon = 3 })
-	if auc := r.Metrics.Federated.AUC; auc < .8 || auc >= r.Privacy.Unprotected ||
+	if auc := r.auc("federated"); auc < .8 || auc >= r.Privacy.Unprotected ||
 		len(r.Learning) > 0 {
 		t.Errorf("AUC %v, %v without privacy; measured in rounds: %v", auc, r.Privacy.Unprotected,
 			r.Learning)
@@ -26,7 +26,10 @@ func TestPrivateDemo(t *testing.T) {
 		t.Errorf("mean ratio %v in %q and %s, %v", ratio, r.PrivacyLine(), text, err)
 	}
 	for alone, said := range map[float64]bool{.5: false, 1: true} {
-		r.Metrics.LocalMean.AUC = alone
+		r.Trained = []Training{
+			{Key: "federated", Held: []Figure{{Key: "auc", Value: .8}}},
+			{Key: "local_mean", Held: []Figure{{Key: "auc", Value: alone}}},
+		}
 		if strings.Contains(r.PrivacyLine(), "local training would have been") != said {
 			t.Errorf("alone %v: %s", alone, r.PrivacyLine())
 		}
@@ -42,8 +45,8 @@ func TestCostOfPrivacy(t *testing.T) {
 			r := runDemo(t, func(cfg *DemoConfig) {
 				cfg.Epsilon, cfg.Seed, cfg.Rounds, cfg.Coordinators, cfg.Kill = epsilon, seed, 20, 1, false
 			})
-			with, without = with+r.Metrics.Federated.AUC/5, without+r.Privacy.Unprotected/5
-			alone += r.Metrics.LocalMean.AUC / 5
+			with, without = with+r.auc("federated")/5, without+r.Privacy.Unprotected/5
+			alone += r.auc("local_mean") / 5
 		}
 		t.Logf("epsilon %v: AUC %.4f, %.4f below %.4f; alone %.4f", epsilon, with, without-with, without,
 			alone)

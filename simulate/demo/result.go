@@ -8,10 +8,6 @@ import (
 )
 
 // DemoResult is the outcome of the demo. Scripts depend on its JSON encoding; see MarshalJSON.
-//
-// Some fields exist only for backward compatibility with programs that assume binary
-// classification: Metrics, Curve, Local and Central, and the AUC and Probability fields of nested
-// types.
 type DemoResult struct {
 	Seed         uint64         `json:"seed"`
 	Coordinators int            `json:"coordinators"`
@@ -19,7 +15,6 @@ type DemoResult struct {
 	Rounds       uint64         `json:"rounds_committed"`
 	Seconds      float64        `json:"seconds"`
 	Model        DemoModel      `json:"model"`
-	Metrics      DemoMetrics    `json:"metrics"`
 	Variants     []DemoVariant  `json:"variants"`
 	Uplink       int64          `json:"uplink_bytes_per_node_round"`
 	Failover     DemoFailover   `json:"failover"`
@@ -34,12 +29,7 @@ type DemoResult struct {
 	Learning []Learnt     `json:"-"` // learning curve, from the untrained to the final model
 	Outputs  []Output     `json:"-"` // outputs of the example prediction
 
-	// Curve is the learning curve in the older format, which supports only binary classification.
-	Curve []CurvePoint `json:"-"`
-	// Local holds the mean metrics of the local models.
-	Local   Validated   `json:"-"`
-	Central Validated   `json:"-"` // metrics of the pooled model
-	Sent    []SentPoint `json:"-"` // bytes that the nodes uploaded in each training round
+	Sent []SentPoint `json:"-"` // bytes that the nodes uploaded in each training round
 	// Released lists all variants, including those that the JSON encoding omits.
 	Released    []DemoVariant `json:"-"`
 	HTTP        Latency       `json:"-"` // latency of the served variant over HTTP
@@ -66,27 +56,14 @@ func (r *DemoResult) Alone() string {
 	return fmt.Sprintf("one %s (local, mean of %d)", owner, r.Nodes)
 }
 
-// fillLegacyFields fills in the fields that are kept for programs that support only binary
-// classification.
-func (r *DemoResult) fillLegacyFields() {
+// auc returns the AUC on the held-out rows for the [Training] with the given key.
+func (r *DemoResult) auc(key string) float64 {
 	for _, t := range r.Trained {
-		switch c := t.toCompared(); t.Key {
-		case "federated":
-			r.Metrics.Federated = c.Held
-		case "local_mean":
-			r.Metrics.LocalMean, r.Local = c.Held, c.Validation
-		case "central":
-			r.Metrics.Central, r.Central = c.Held, c.Validation
+		if t.Key == key {
+			return findMetric(t.Held, "auc")
 		}
 	}
-	for _, p := range r.Learning {
-		r.Curve = append(r.Curve, CurvePoint{p.Round, toValidated(p.Figures)})
-	}
-	for _, o := range r.Outputs {
-		if p, ok := o.Value.(float64); ok && o.Name == "probability" {
-			r.Prediction.Probability = p
-		}
-	}
+	return 0
 }
 
 // description returns the Description of the demo that produced r.
@@ -143,23 +120,13 @@ type DemoModel struct {
 	Digest  string `json:"digest"`
 }
 
-// DemoMetrics holds scores on the held-out rows of all nodes for the federated model, the local
-// models (their mean) and the pooled model.
-type DemoMetrics struct {
-	Federated Score `json:"federated"`
-	LocalMean Score `json:"local_mean"`
-	Central   Score `json:"central"`
-}
-
 // DemoVariant is a released variant of the model, evaluated on the held-out rows of all nodes.
 // Latencies are measured in this process on one core.
 type DemoVariant struct {
-	Name     string  `json:"name"`
-	Bytes    int     `json:"bytes"`
-	AUC      float64 `json:"auc"`
-	P50      float64 `json:"p50_us"`
-	P99      float64 `json:"p99_us"`
-	Accuracy float64 `json:"-"`
+	Name  string  `json:"name"`
+	Bytes int     `json:"bytes"`
+	P50   float64 `json:"p50_us"`
+	P99   float64 `json:"p99_us"`
 	// digest of the variant's file in hex, as it appears in prediction responses
 	Digest string `json:"-"`
 	Figure Figure `json:"-"` // the demo's primary metric
@@ -181,27 +148,13 @@ type DemoFailover struct {
 
 // DemoPrediction is the prediction that a node returned over HTTP.
 type DemoPrediction struct {
-	ModelVersion string  `json:"model_version"`
-	Probability  float64 `json:"probability"`
+	ModelVersion string `json:"model_version"`
 }
 
 // DemoAudit is the outcome of verifying the audit log offline.
 type DemoAudit struct {
 	Records  int  `json:"records"`
 	Verified bool `json:"verified"`
-}
-
-// CurvePoint holds the metrics that the coordinators published for the model after a number of
-// training rounds.
-type CurvePoint struct {
-	Round uint64 // training rounds completed; 0 means untrained
-	Validated
-}
-
-// Validated holds a model's metrics on the nodes' validation rows.
-type Validated struct {
-	AUC  float64 // approximated from the nodes' summed score histograms
-	Loss float64 // mean cross entropy, in nats
 }
 
 // SentPoint records the nodes' upload traffic in one training round.

@@ -12,14 +12,20 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
 // Each backup error has its own hint, even if the directory's name contains the words "recipients"
 // and "identities".
 func TestBackupHints(t *testing.T) {
-	store := func() *node.Store {
-		s, err := node.OpenStore(filepath.Join(t.TempDir(), "recipient-identity"), rand.Reader)
+	open := func() *store.Store {
+		dir := filepath.Join(t.TempDir(), "recipient-identity")
+		key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := store.Open(dir, key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -27,7 +33,7 @@ func TestBackupHints(t *testing.T) {
 		return s
 	}
 	lock, unlock := seal.Lock{Passphrase: "right", Work: 4}, seal.Unlock{Passphrase: "right"}
-	full, empty := store(), store()
+	full, empty := open(), open()
 	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"visit","label":"y","columns":[{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"boolean"}]}`))
 	if err != nil {
 		t.Fatal(err)
