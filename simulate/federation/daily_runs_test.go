@@ -103,10 +103,10 @@ func TestSevenDaysOfShops(t *testing.T) {
 			t.Errorf("day %d learnt from %d rows, want %d", day, learnt, 2*each)
 		}
 		for _, name := range f.Nodes() {
-			store := f.Node(name).Store()
-			for _, old := range store.List() {
+			table := f.Node(name).Store()
+			for _, old := range table.List() {
 				if old.File == "wrong.csv" {
-					if _, err := store.Delete(old.ID); err != nil {
+					if _, err := table.Delete(old.ID); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -118,10 +118,10 @@ func TestSevenDaysOfShops(t *testing.T) {
 			if err := readers.WriteCSV(file, schema, rows); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := store.Import(ctx, file, node.Source{Name: label, Part: node.Train}); err != nil {
+			if _, err := table.Import(ctx, file, node.Source{Name: label, Part: node.Train}); err != nil {
 				t.Fatal(err)
 			}
-			if err := store.AddExample(fmt.Sprint("prediction of day ", day), schemas.Row{1, 0, 1},
+			if err := table.AddExample(fmt.Sprint("prediction of day ", day), schemas.Row{1, 0, 1},
 				f.cfg.Now()); err != nil {
 				t.Fatal(err)
 			}

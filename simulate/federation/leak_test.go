@@ -75,11 +75,11 @@ func nothingLeaks(t *testing.T, masked bool) {
 			_ = f.Close()
 		}
 	}()
-	store := f.Node("node-02").Store()
+	table := f.Node("node-02").Store()
 	for i, part := range node.Parts() {
 		// Use different files, because a repeated import is ignored.
 		file := fixture.CSV(t, schema, parts[1].Train[5*i:5*i+5], s)
-		done, err := store.Import(t.Context(), strings.NewReader(file),
+		done, err := table.Import(t.Context(), strings.NewReader(file),
 			node.Source{Name: "planted.csv", Part: part})
 		if err != nil || done.Added != 5 {
 			t.Fatalf("import: %v, %v", done, err)
