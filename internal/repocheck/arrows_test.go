@@ -51,8 +51,8 @@ func sharedAnd(more ...string) []string { return slices.Concat(shared, more) }
 
 // layers lists what a package may import, directly or indirectly, in addition to base and its own
 // layer. Each name also covers its subpackages, and a package belongs to the longest matching name.
-// Any package that may import model may also import internal/data. docs/internals/packages.md
-// describes the layers; change both together.
+// Any package that may import model may also import internal/data and internal/kernel.
+// docs/internals/packages.md describes the layers; change both together.
 var layers = map[string][]string{
 	"proto":                   {},
 	"privacy":                 {},
@@ -231,10 +231,9 @@ func TestArrows(t *testing.T) {
 			layer = "internal/data"
 		}
 		allowed := slices.Concat(base, layers[layer], []string{layer})
-		hasModel := slices.Contains(allowed, "model") ||
-			under(layer, "model") && layer != "internal/kernel"
+		hasModel := slices.Contains(allowed, "model") || under(layer, "model")
 		if hasModel {
-			allowed = append(allowed, "internal/data", "internal/basket")
+			allowed = append(allowed, "internal/data", "internal/basket", "internal/kernel")
 		}
 		if layer == "proto" {
 			allowed = []string{layer}
