@@ -42,6 +42,8 @@ var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}
 // workflows is the directory of the packages that implement commands.
 const workflows = "cmd/choir/internal/workflow"
 
+const matrixFile = "cmd/choir/internal/matrixfile"
+
 // evalCore is the package of metrics and statistical tests. Unlike its subpackages, it is in a
 // lower layer than model, the same as internal/data. Any package that may import model may import
 // it.
@@ -82,16 +84,15 @@ var layers = map[string][]string{
 	"internal/sealedfile":       {"privacy/seal"},
 	"internal/textencoder":      {"model"},
 	"internal/testutil":         {"internal/rpc", "proto"},
-	workflows: sharedAnd("coordinator", "node", "simulate", "cmd/choir/internal/hub",
-		"cmd/choir/internal/matrixfile"),
+	workflows:                   sharedAnd("coordinator", "node", "simulate", "cmd/choir/internal/hub", matrixFile),
 
 	"internal/present/metricfmt": {"model", "internal/eval/scorecard", "internal/predict/personal",
 		"proto"},
 	"internal/present/runs": shared,
 
 	// These two workflows do not run a federation.
-	"cmd/choir/internal/workflow/modelcompress": sharedAnd("coordinator/state"),
-	"cmd/choir/internal/workflow/parity":        {"model", "internal/predict"},
+	"cmd/choir/internal/workflow/modelcompress": sharedAnd("coordinator/state", matrixFile),
+	"cmd/choir/internal/workflow/parity":        {"model", "internal/predict", matrixFile},
 
 	"internal/alerts": shared,
 	"cmd/choir/internal/auditreport": {"internal/job", "internal/present", "model", "fedavg", "privacy",
