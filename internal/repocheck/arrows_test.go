@@ -40,9 +40,10 @@ var base = []string{
 // shared lists the packages that coordinators, nodes and all higher layers may import.
 var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}
 
-// workflows is the directory of the packages that implement commands. It is under internal but is
-// not shared: only the commands may import it.
+// workflows is the directory of the packages that implement commands.
 const workflows = "cmd/choir/internal/workflow"
+
+const matrixFile = "cmd/choir/internal/matrixfile"
 
 // evalCore is the package of metrics and statistical tests. Unlike its subpackages, it is in a
 // lower layer than model, the same as internal/data. Any package that may import model may import
@@ -53,8 +54,8 @@ func sharedAnd(more ...string) []string { return slices.Concat(shared, more) }
 
 // layers lists what a package may import, directly or indirectly, in addition to base and its own
 // layer. Each name also covers its subpackages, and a package belongs to the longest matching name.
-// Any package that may import model may also import internal/data. docs/internals/packages.md
-// describes the layers; change both together.
+// Any package that may import model may also import internal/data and internal/kernel.
+// docs/internals/packages.md describes the layers; change both together.
 var layers = map[string][]string{
 	"proto":                   {},
 	"privacy":                 {},
@@ -84,15 +85,15 @@ var layers = map[string][]string{
 	"internal/sealedfile":       {"privacy/seal"},
 	"internal/textencoder":      {"model"},
 	"internal/testutil":         {"internal/rpc", "proto"},
-	workflows:                   sharedAnd("coordinator", "node", "simulate"),
+	workflows:                   sharedAnd("coordinator", "node", "simulate", "cmd/choir/internal/hub", matrixFile),
 
 	"internal/present/metricfmt": {"model", "internal/eval/scorecard", "internal/predict/personal",
 		"proto"},
 	"internal/present/runs": shared,
 
 	// These two workflows do not run a federation.
-	"cmd/choir/internal/workflow/modelcompress": sharedAnd("coordinator/state"),
-	"cmd/choir/internal/workflow/parity":        {"model", "internal/predict"},
+	"cmd/choir/internal/workflow/modelcompress": sharedAnd("coordinator/state", matrixFile),
+	"cmd/choir/internal/workflow/parity":        {"model", "internal/predict", matrixFile},
 
 	"internal/alerts": shared,
 	"cmd/choir/internal/auditreport": {"internal/job", "internal/present", "model", "fedavg", "privacy",
@@ -232,18 +233,14 @@ func TestArrows(t *testing.T) {
 			layer = "internal/data"
 		}
 		allowed := slices.Concat(base, layers[layer], []string{layer})
-		hasModel := slices.Contains(allowed, "model") ||
-			under(layer, "model") && layer != "internal/kernel"
+		hasModel := slices.Contains(allowed, "model") || under(layer, "model")
 		if hasModel {
-			allowed = append(allowed, "internal/data", "internal/basket")
+			allowed = append(allowed, "internal/data", "internal/basket", "internal/kernel")
 		}
 		if layer == "proto" {
 			allowed = []string{layer}
 		}
 		denied := unreachable[layer]
-		if !underAny(path, []string{workflows, "cmd/choir"}) {
-			denied = slices.Concat(denied, []string{workflows})
-		}
 		for _, dependency := range p.Deps {
 			reached, ours := strings.CutPrefix(dependency, module)
 			if reached == evalCore && hasModel {
@@ -274,6 +271,28 @@ func TestDataLayer(t *testing.T) {
 		for _, above := range dataPackages[highest+1:] {
 			if slices.Contains(p.Deps, module+above) {
 				t.Errorf("%s reaches %s, which is above %s", path, above, dataPackages[highest])
+			}
+		}
+	}
+}
+
+// topFolders lists the top folders of the product, lowest first.
+var topFolders = []string{"proto", "internal", "privacy", "model", "fedavg", "coordinator", "node",
+	"simulate", "cmd"}
+
+// Package internal holds code both below and above the public libraries. No other folder imports
+// one that is above it.
+func TestOnlyThreeImportsPointUpwards(t *testing.T) {
+	allowed := []string{"internal privacy", "internal model", "internal fedavg"}
+	for _, p := range listPackages(t) {
+		from, _, _ := strings.Cut(strings.TrimPrefix(p.ImportPath, module), "/")
+		rank := slices.Index(topFolders, from)
+		for _, full := range p.Imports {
+			imported, ours := strings.CutPrefix(full, module)
+			to, _, _ := strings.Cut(imported, "/")
+			upwards := ours && rank >= 0 && slices.Index(topFolders, to) > rank
+			if upwards && !slices.Contains(allowed, from+" "+to) {
+				t.Errorf("%s imports %s, which is in a higher folder", p.ImportPath, imported)
 			}
 		}
 	}
