@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 )
@@ -67,37 +68,6 @@ func TestMixedVersions(t *testing.T) {
 	u.agree()
 	u.sameHeads()
 	u.samePredictions()
-	u.recallMoves("n3")
-}
-
-// recallMoves recalls the release that an old node serves, while the other nodes serve a release
-// that it cannot read. The old node falls back to an earlier model, and its confirmation remains
-// outstanding.
-func (u *upgrade) recallMoves(old string) {
-	u.t.Helper()
-	if u.with("old").protocol("version") >= 3 {
-		return
-	}
-	keys := small(1)
-	keys["model"], keys["protocol"], keys["minimum_cohort"] = "purchase", "3", "2"
-	u.submit("too-new", keys)
-	u.ended("too-new", tier.Timeout)
-	u.choir("model", "recall", "purchase", "--version", fmt.Sprint(u.releases), "--reason", "why", "--yes",
-		"--wait", "0s")
-	says := func(want string, command ...string) {
-		eventually(u.t, tier.Timeout, want, func() error {
-			if out := u.choir(command...); !strings.Contains(out, want) {
-				return errors.New(out)
-			}
-			return nil
-		})
-	}
-	says("2 of 3 nodes confirmed; outstanding: "+old, "model", "show", "purchase", "--version",
-		fmt.Sprint(u.releases))
-	for node, version := range map[string]int{old: u.releases + 2, "n1": u.releases + 3} {
-		says(fmt.Sprintf(`"model_version":"%d"`, version), append([]string{"predict", "purchase",
-			"--config", node + ".yaml", "-o", "json"}, mixedSession...)...)
-	}
 }
 
 // newUpgrade creates a federation with the old binary, and leaves it running.
@@ -107,6 +77,10 @@ func newUpgrade(t *testing.T) *upgrade {
 	u := &upgrade{site: newSite(t), binaries: map[string]string{"old": old, "new": choir},
 		runs: map[string]string{}, start: time.Now()}
 	u.binary = old
+	if version := u.protocol("version"); version < protocol.Floor {
+		t.Fatalf("the old binary has protocol %d; compat/refused.sh tests versions before %d",
+			version, protocol.Floor)
+	}
 	u.foundAll()
 	for name, p := range u.procs {
 		u.runs[name], u.started = "old", append(u.started, p)
@@ -185,13 +159,9 @@ func (u *upgrade) trains(when string) {
 }
 
 // trainsMasked adds a round to a masked job that was started by the old version. Masks cancel only
-// if old and new processes derive the same ones. Version 4 changed masked evaluations, so upgrades
-// from earlier versions skip this job.
+// if old and new processes derive the same ones.
 func (u *upgrade) trainsMasked() {
 	u.t.Helper()
-	if u.with("old").protocol("version") < 4 {
-		return
-	}
 	if u.releases == 1 {
 		keys := small(1)
 		keys["privacy"], keys["minimum_cohort"] = "{updates: masked}", "3"
@@ -217,10 +187,7 @@ func (u *upgrade) trainsMasked() {
 // starts, which would hide a difference.
 func (u *upgrade) agree() {
 	u.t.Helper()
-	problems := []string{
-		"written by a newer version", "coordinators have conflicting audit logs",
-		"a newer version wrote it", "coordinators disagree about the log", // from old binaries
-	}
+	problems := []string{"written by a newer version", "coordinators have conflicting audit logs"}
 	for _, p := range u.started {
 		for _, text := range problems {
 			if strings.Contains(p.log.String(), text) {
@@ -269,7 +236,7 @@ func (u *upgrade) agreed() {
 	})
 }
 
-// protocol returns the protocol version that a command prints. Binaries of protocol 1 print none.
+// protocol returns the protocol version that a command prints.
 func (s *site) protocol(command ...string) int {
 	s.t.Helper()
 	return decode[struct{ Protocol int }](s.t, s.choir(append(command, "-o", "json")...)).Protocol
@@ -279,7 +246,8 @@ func (s *site) protocol(command ...string) int {
 // node is too old.
 func (u *upgrade) leavesOut(old string) {
 	u.t.Helper()
-	newest, spoken := u.protocol("version"), max(1, u.with("old").protocol("version"))
+	newest := u.protocol("version")
+	spoken := u.with("old").protocol("version")
 	if newest == spoken {
 		return
 	}
@@ -294,29 +262,6 @@ func (u *upgrade) leavesOut(old string) {
 		return nil
 	})
 	u.choir("job", "stop", "picky")
-	if spoken < 3 {
-		u.masksLeaveOut(old, spoken)
-	}
-}
-
-// masksLeaveOut submits a masked job that specifies no protocol version. The job waits for a third
-// node, and never falls back to unmasked updates.
-func (u *upgrade) masksLeaveOut(old string, spoken int) {
-	u.t.Helper()
-	keys := small(1)
-	keys["privacy"], keys["minimum_cohort"], keys["model"] = "{updates: masked}", "3", "masked"
-	u.submit("masked", keys)
-	eventually(u.t, tier.Timeout, "the masked job names who is left out", func() error {
-		if out := u.choir("job", "show", "masked"); !strings.Contains(out,
-			fmt.Sprintf("%s is excluded: the node supports protocol version %d", old, spoken)) {
-			return errors.New(out)
-		}
-		return nil
-	})
-	if job, err := u.job("masked"); err != nil || len(job.Rounds) > 0 {
-		u.t.Errorf("the masked job has begun: %+v, %v", job, err)
-	}
-	u.choir("job", "stop", "masked")
 }
 
 // complete checks that all rounds closed at the first attempt and that each update was counted

@@ -196,15 +196,14 @@ func TestLineThatIsSlow(t *testing.T) {
 	}
 }
 
-// An idle node transfers at most 3 MB a day, even if it keeps rejecting a roster or a release.
+// An idle node transfers at most 3 MB a day, even if it keeps rejecting a release.
 // Counting starts halfway through the test, because a node retries more often at first.
 func TestLineThatIsIdle(t *testing.T) {
 	tier.Idle.Require(t)
 	idleTime := time.Duration(tier.Size(20)) * time.Minute
 	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T) *shopLine{
-		"in order":         func(t *testing.T) *shopLine { return newSite(t).foundBehindLine(300) },
-		"refuses a roster": func(t *testing.T) *shopLine { _, line := stranded(t); return line },
+		"in order": func(t *testing.T) *shopLine { return newSite(t).foundBehindLine(300) },
 		"refuses a release": func(t *testing.T) *shopLine {
 			s := newSite(t)
 			line := s.foundBehindLine(300)
