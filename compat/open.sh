@@ -8,12 +8,12 @@ set -u
 choir=$(readlink -f "$1") fixture=$(readlink -f "$2") here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d) daemons=() passed=0 failures=()
 
-finish() {
+stop() {
   [ ${#daemons[@]} = 0 ] || kill "${daemons[@]}" 2>/dev/null
   wait
-  rm -rf "$work"
+  daemons=()
 }
-trap finish EXIT
+trap 'stop; rm -rf "$work"' EXIT
 cd "$work" && tar xzf "$fixture" || exit 1
 export HOME=$work/home CHOIR_PASSPHRASE_FILE=$work/passphrase
 root=$(sed -n 's/^root: *\([0-9a-f]*\).*/\1/p' home/.config/choir/context.yaml)
@@ -51,6 +51,46 @@ ready() {
   return 1
 }
 
+start_nodes() {
+  local i
+  for i in 1 2; do
+    daemon n$i node
+    if lapsed n$i n$i.log 968$i; then
+      kill "${daemons[-1]}"
+      wait "${daemons[-1]}"
+      "$choir" token create --label region=$i --out again$i.token >/dev/null
+      daemon n$i node --join-file again$i.token
+    fi
+    check "node n$i" ready 968$i
+  done
+}
+
+new_bundle() {
+  "$choir" audit export new.bundle && "$choir" audit verify new.bundle --root "$root"
+}
+
+# holds EXPRESSION COMMAND...: the expression is true of j, the command's JSON.
+holds() {
+  "${@:2}" -o json | python3 -c 'import json, sys
+j = json.load(sys.stdin)
+sys.exit(None if eval(sys.argv[1]) else f"not so: {sys.argv[1]}")' "$1"
+}
+
+# The federation starts and trains although a coordinator is missing, which then returns.
+for i in 1 2; do daemon c$i coordinator; done
+for i in 1 2; do check "without c3: coordinator c$i" ready 961$i; done
+start_nodes
+check "without c3: the job goes on" "$choir" job continue purchase --rounds 2
+check "without c3: to its end" timeout 300 "$choir" job watch purchase
+check "without c3: the protocol" holds "j['protocol'] >= 6" "$choir" cluster status
+check "without c3: a release by both nodes" \
+  holds "j['release'] == 2 and j['rounds'][-1]['accepted'] == 2" "$choir" job show purchase
+daemon c3 coordinator
+check "c3 returns" ready 9613
+check "the log verifies after its return" new_bundle
+stop
+find . -mindepth 1 -delete && tar xzf "$fixture" || exit 1
+
 # A node's data, without the node; a bundle, without a federation.
 check "store without a node" save data1.new "$choir" data list --config n1.yaml -o json
 check "its list" same data1.json data1.new
@@ -59,16 +99,7 @@ check "old bundle verifies" "$choir" audit verify run.bundle --root "$root"
 # The federation starts again.
 for i in 1 2 3; do daemon c$i coordinator; done
 for i in 1 2 3; do check "coordinator c$i" ready 961$i; done
-for i in 1 2; do
-  daemon n$i node
-  if lapsed n$i n$i.log 968$i; then
-    kill "${daemons[-1]}"
-    wait "${daemons[-1]}"
-    "$choir" token create --label region=$i --out again$i.token >/dev/null
-    daemon n$i node --join-file again$i.token
-  fi
-  check "node n$i" ready 968$i
-done
+start_nodes
 
 # It knows what it knew.
 check "cluster status" save status.new "$choir" cluster status -o json
@@ -89,7 +120,6 @@ check "node answers from the old release" "$choir" predict purchase --config n1.
 # It goes on.
 check "old job goes on" "$choir" job continue purchase --rounds 2
 check "to its end" timeout 300 "$choir" job watch purchase
-new_bundle() { "$choir" audit export new.bundle && "$choir" audit verify new.bundle --root "$root"; }
 check "new bundle verifies" new_bundle
 
 # A backup is restored on a new node.
