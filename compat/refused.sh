@@ -53,8 +53,8 @@ stop
 choir=$new
 coordinator 1
 choir=$old coordinator 2
-check "a new coordinator refuses to work with it" \
-  soon refused 'upgrade.*coordinators' "$new" job continue purchase --rounds 1 -o json
+check "the federation waits for it" soon refused 'upgrade.*coordinators' "$new" job list
+check "the status names it" soon says 'upgrade choir on[a-z :]* c2' "$new" status
 stop_last
 
 # Two coordinators are new, and the third is missing. Node n1 is old.
