@@ -9,14 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// NodesBelowProtocol returns the federation's status. The reply also lists the nodes that use a
-// protocol version older than the given one.
-func (f *Federation) NodesBelowProtocol(
-	ctx context.Context, version uint32,
-) (*choirv1.StatusReply, error) {
-	return f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true, OlderThan: version})
-}
-
 // CountNodes returns the number of enrolled nodes.
 func (f *Federation) CountNodes(ctx context.Context) (uint32, error) {
 	reply, err := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{})
