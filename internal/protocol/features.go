@@ -19,12 +19,6 @@ const (
 	// AllLabelKinds adds metrics and releases for models that predict a category, a number or an
 	// id.
 	AllLabelKinds Feature = V2
-	// RichInputs adds images, and columns that hold ids, texts, sequences or parts of a timestamp.
-	RichInputs   Feature = V2
-	Recommenders Feature = V2 // models that rank ids, and negative sampling
-	// ExternalModels adds models that are trained by a user's own program (a trainer).
-	ExternalModels  Feature = V2
-	TrainingOptions Feature = V2 // logit adjustment, sparse updates and quantile regression
 	// OverflowCounts makes each update report how many of its values were clamped to the range of
 	// the quantisation grid.
 	OverflowCounts Feature = V2
@@ -60,8 +54,7 @@ const (
 	//
 	// LargeJobs stores a large schema as a separate blob, and raises the size limit of a job's
 	// algorithm settings.
-	LargeJobs     Feature = V3
-	TunedDefaults Feature = V3 // tuned default models and settings
+	LargeJobs Feature = V3
 	// MinGain lets early stopping ignore improvements that are smaller than a threshold.
 	MinGain Feature = V3
 	// ServedBaselines makes a recurring job compare its new model with the release in use, even if
@@ -73,15 +66,6 @@ const (
 
 	// Models and training
 	//
-	// ExtendedColumns adds image columns, key columns, and category columns that accept unlisted
-	// values.
-	ExtendedColumns Feature = V3
-	// ExtendedLayers adds frozen layers, the layer kinds "scale" and "multiply", and more
-	// activation functions.
-	ExtendedLayers Feature = V3
-	// ModelOptions adds the job settings "repeats", "running", "inputs" and "init".
-	ModelOptions Feature = V3
-	Trees        Feature = V3 // boosted trees and imported forests
 	// ImportedModels lets choir itself run an external model that has been imported. Such a model
 	// can therefore have variants, such as int8.
 	ImportedModels  Feature = V3
@@ -90,9 +74,8 @@ const (
 	// Transport
 	//
 	// UpdateCodec adds the adaptive codec for compressing updates, and allows fewer bits per value.
-	UpdateCodec      Feature = V3
-	DeltaDownloads   Feature = V3 // nodes download quantised differences instead of whole models
-	ResumableUploads Feature = V3 // an interrupted upload resumes where it stopped
+	UpdateCodec    Feature = V3
+	DeltaDownloads Feature = V3 // nodes download quantised differences instead of whole models
 
 	// Privacy
 	SecureAggregation Feature = V3 // masked updates and distributed noise
@@ -112,18 +95,14 @@ const (
 	//
 	// ProtocolRecords adds a record to the audit log whenever the federation switches to a newer
 	// protocol version.
-	ProtocolRecords   Feature = V3
-	Attribution       Feature = V3 // Attribution records, in a Raft command, the person who issued it.
-	ConsistencyProofs Feature = V3 // coordinators prove that the audit log is append-only
+	ProtocolRecords Feature = V3
+	Attribution     Feature = V3 // Attribution records, in a Raft command, the person who issued it.
 	// RosterChain lets nodes learn of changes to the coordinators through a chain of signed
 	// rosters.
 	RosterChain Feature = V3
 	// RestoredRollbacks allows rolling back from a release that the coordinators no longer have.
 	// Nodes may still serve such a release after the coordinators are restored from a backup.
 	RestoredRollbacks Feature = V3
-	// NodeReports makes a node report its choir version and the releases that it serves when it
-	// polls for tasks.
-	NodeReports Feature = V3
 )
 
 // Features of version 4.
@@ -140,21 +119,8 @@ const (
 	EndlessJobs Feature = V4
 
 	// Models and training
-	TimeZones Feature = V4 // time columns have a time zone
-	// TextEncoders adds pretrained text encoders, and text columns that store the original text.
-	TextEncoders    Feature = V4
-	InlineHistories Feature = V4 // recommenders whose rows contain the item history
-	// ImputationValues lets a model's column statistics include the values that replace missing
-	// inputs.
-	ImputationValues Feature = V4
-	// FormulaLayers adds network layers that compute sums, dot products, masks and elementwise
-	// functions.
-	FormulaLayers Feature = V4
-	// CoarseHistograms lets nodes send smaller histograms when they train boosted trees.
-	CoarseHistograms Feature = V4
-	TreeEdits        Feature = V4 // nodes download tree models as incremental edits
-	PersonalModels   Feature = V4 // nodes adapt a release to their own rows
-	WeightDigests    Feature = V4 // a model is identified by its weights rather than its file
+	PersonalModels Feature = V4 // nodes adapt a release to their own rows
+	WeightDigests  Feature = V4 // a model is identified by its weights rather than its file
 
 	// Evaluation
 	//
@@ -175,10 +141,6 @@ const (
 	// WeightShares rounds the nodes' weights in a masked sum. For each group of nodes, it also
 	// records the largest fraction of the sum that can come from a single node.
 	WeightShares Feature = V4
-	// CalibratedClipping adds the job setting privacy.clipping, which can avoid the bias that
-	// gradient clipping causes.
-	CalibratedClipping Feature = V4
-	PrivateCodec       Feature = V4 // the adaptive codec quantises private updates more finely
 	// NamedWriteOffs applies when a restore from backup has lost rounds of a private job. The audit
 	// log then lists each node whose privacy budget is charged for those rounds.
 	NamedWriteOffs   Feature = V4
@@ -188,7 +150,6 @@ const (
 	//
 	// Measurements records the duration and the network traffic of rounds in the Raft log.
 	Measurements     Feature = V4
-	NodeConditions   Feature = V4 // nodes report their health whenever it changes
 	CoordinatorMoves Feature = V4 // a coordinator can change its address
 )
 
@@ -209,16 +170,8 @@ const (
 
 	// Models and training
 	//
-	// OrderExports adds derived columns, groups of rows and the label delay to schemas.
-	OrderExports Feature = V5
 	// LossNearChance chooses a job's best round by its loss while no AUC is clearly above 0.5.
 	LossNearChance Feature = V5
-	// Baskets adds the basket recommender, and the schema keys baskets, quantity and cancelled.
-	Baskets Feature = V5
-	// HistoryFeatures adds the schema keys history, entity and fromHistory.
-	HistoryFeatures Feature = V5
-	// LocalControls adds the job settings local.steps and local.round_decay, and fedprox with mu: 0.
-	LocalControls Feature = V5
 
 	// Evaluation
 	//
@@ -240,20 +193,12 @@ const (
 	//
 	// ReasonCodes stores a machine-readable code with the message that explains a job's state.
 	ReasonCodes Feature = V5
-	// SampledEnvelopes lets a node identify a resumable upload without hashing all of it.
-	SampledEnvelopes Feature = V5
 )
 
 // Features of version 6.
 const (
 	// Models and training
 	//
-	// TailThresholds gives boosted trees extra thresholds in both tails of a numeric input.
-	TailThresholds Feature = V6
-	// BoundedCounts bounds the basket counts of each device, and ages them by the task's date.
-	BoundedCounts Feature = V6
-	// AnonymousBaskets lets a schema of baskets have a group column and no owner column.
-	AnonymousBaskets Feature = V6
 	// EventLogs adds the column keys session, event, purchase and search, and their recommender.
 	EventLogs Feature = V6
 	// UnlistedLabels makes evaluations count rows with an unlisted class or item as misses.
@@ -262,16 +207,8 @@ const (
 	Scorecards Feature = V6
 	// RunHistory keeps a summary of each run of a job.
 	RunHistory Feature = V6
-	// PeriodSplits adds the schema key splitBy.
-	PeriodSplits Feature = V6
-	// Remarks adds the column key remarks.
-	Remarks Feature = V6
-	// Totals adds the history keys totals and plans, and entity columns that keep their ids.
-	Totals Feature = V6
 	// Routines adds the job keys at and keep_releases.
 	Routines Feature = V6
-	// LanguageModels adds labels of kind text, and the description of an adapter in model files.
-	LanguageModels Feature = V6
 
 	// Privacy
 	//
@@ -298,6 +235,4 @@ const (
 	// JobKeys stores with each job the keys that its file set, so that an update can tell a removed
 	// key from one that was never set.
 	JobKeys Feature = V7
-	// LoggedRecords lets a table without a key have a prediction log.
-	LoggedRecords Feature = V7
 )
