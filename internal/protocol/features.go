@@ -199,8 +199,6 @@ const (
 const (
 	// Models and training
 	//
-	// EventLogs adds the column keys session, event, purchase and search, and their recommender.
-	EventLogs Feature = V6
 	// UnlistedLabels makes evaluations count rows with an unlisted class or item as misses.
 	UnlistedLabels Feature = V6
 	// Scorecards compares a release with each node's own baselines, and adds verdicts to backtests.

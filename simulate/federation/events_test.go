@@ -41,7 +41,7 @@ func (s *shops) importEvents(shop *browsing.Shop, visits int) {
 func (s *shops) trainOnEvents(change func(*job.Description)) (*model.Model, *metricfmt.Baskets) {
 	s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, change,
 		func(d *job.Description) {
-			d.Recommend, d.Protocol = model.RecommendEvents, protocol.EventLogs.Version()
+			d.Recommend, d.Protocol = model.RecommendEvents, protocol.Floor
 		})})
 	s.leavesOut(s.rests(), 0)
 	r, err := s.Operator().GetRelease(s.t.Context(), &choirv1.ReleaseRequest{Model: "job"})
