@@ -3,6 +3,7 @@ package monitor
 import (
 	"fmt"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,7 +18,7 @@ func (a *assessor) checkFloor() {
 	for _, r := range a.Replicas {
 		if tooOld(r.Protocol) {
 			a.add(&choirv1.Concern{Kind: overview.Coordinator, Critical: !a.State.ReachedFloor(),
-				Text: "coordinator " + r.Name + ": " + problem, Cure: "upgrade choir on " + r.Name})
+				Text: "coordinator " + r.Name + ": " + problem}, advice.New("upgrade choir on "+r.Name))
 		}
 	}
 	var nodes []string
@@ -29,7 +30,8 @@ func (a *assessor) checkFloor() {
 	}
 	if len(nodes) > 0 {
 		a.add(&choirv1.Concern{Kind: overview.Excluded, Critical: 2*len(nodes) > len(a.Nodes),
-			Text: overview.Nodes(nodes) + ": " + problem,
-			Cure: "upgrade choir on the node; until then, it gets no tasks and no releases"}, nodes...)
+			Text: overview.Nodes(nodes) + ": " + problem},
+			advice.New("upgrade choir on the node; until then, it gets no tasks and no releases"),
+			nodes...)
 	}
 }
