@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/model"

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

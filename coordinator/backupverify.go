@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/privacy/seal"
 )
 

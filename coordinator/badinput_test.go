@@ -20,12 +20,12 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/rpc"
-	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -202,7 +202,7 @@ var badUpdates = []badUpdate{
 	{name: "short histogram",
 		change: func(_ *testing.T, a *attack) { a.payload.Evaluations[0].Positives = []int64{2} },
 		text: fmt.Sprintf("evaluation 0: the histograms have 1 and %d bins; expected %[1]d",
-			model.Bins),
+			eval.Bins),
 		reason: audit.ReasonShape},
 
 	{name: "other attempt", change: func(_ *testing.T, a *attack) { a.payload.Attempt = 2 },

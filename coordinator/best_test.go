@@ -5,7 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/privacy/audit"
@@ -14,8 +15,8 @@ import (
 
 // graded returns an evaluation of four examples. Its AUC is 1 if good is true, and 0.75 otherwise.
 func graded(good bool) model.Evaluation {
-	e := model.Evaluation{Examples: 4, Correct: 4, Loss: 4 << 20, Positives: make([]int64, model.Bins),
-		Negatives: make([]int64, model.Bins)}
+	e := model.Evaluation{Examples: 4, Correct: 4, Loss: 4 << 20, Positives: make([]int64, eval.Bins),
+		Negatives: make([]int64, eval.Bins)}
 	e.Positives[600], e.Negatives[400] = 2, 2
 	if !good {
 		e.Positives[600], e.Positives[400] = 1, 1

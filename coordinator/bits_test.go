@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	"choir.example/privacy/seal"
 )

@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/secagg"
 	"choir.example/internal/telemetry/scrape"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 )
 
 // Config holds the settings of one coordinator. The zero value is not usable; start from

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
-	"choir.example/coordinator/web"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/coordinator/web"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"

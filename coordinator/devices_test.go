@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"

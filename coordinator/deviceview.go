@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
 )
 

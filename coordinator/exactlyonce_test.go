@@ -11,8 +11,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"

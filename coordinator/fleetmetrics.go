@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 

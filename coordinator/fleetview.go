@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"

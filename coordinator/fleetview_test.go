@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"

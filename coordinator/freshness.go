@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 )
 
 // takeNothing makes a coordinator's blob writes fail, without affecting other writes, by replacing

@@ -16,8 +16,8 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
-	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"

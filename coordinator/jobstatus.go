@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	choirv1 "choir.example/proto/choir/v1"

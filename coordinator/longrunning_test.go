@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/race"

@@ -14,15 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/secagg"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"

@@ -13,19 +13,20 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
+	"choir.example/internal/secagg"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
@@ -116,7 +117,7 @@ func maskedJob(t testing.TB, rounds uint64, a model.Architecture) *choirv1.JobSp
 	spec := testJob(t, rounds)
 	var err error
 	if spec.Algorithm, err = jobspec.Encode(&fedavg.Settings{Architecture: a,
-		Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}}); err != nil {
+		Privacy: fedavg.Privacy{Updates: mechanism.Masked}}); err != nil {
 		t.Fatal(err)
 	}
 	spec.Protocol, spec.MinimumCohort, spec.Publish = protocol.V3, 3, jobspec.PublishNone

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/secagg"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"

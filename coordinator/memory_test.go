@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 

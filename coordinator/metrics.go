@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 	"choir.example/internal/telemetry/scrape"
 	choirv1 "choir.example/proto/choir/v1"

@@ -2,7 +2,7 @@ package coordinator
 
 import (
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons/reasonpb"

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"

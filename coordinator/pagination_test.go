@@ -11,7 +11,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 

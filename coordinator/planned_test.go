@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

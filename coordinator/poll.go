@@ -13,7 +13,7 @@ import (
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
 	"choir.example/internal/protocol/device"

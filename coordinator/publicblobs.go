@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

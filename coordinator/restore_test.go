@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	choirv1 "choir.example/proto/choir/v1"
 )

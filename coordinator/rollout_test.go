@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

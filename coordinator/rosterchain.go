@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/timetable"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

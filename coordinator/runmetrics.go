@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 
 	"github.com/prometheus/client_golang/prometheus"
 )

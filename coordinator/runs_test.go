@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
@@ -71,7 +71,7 @@ func (j plannedJob) try(train review.Window) error {
 	cmd := state.Again("job", time.Now().UnixMilli(), c.replica.Term())
 	cmd.GetControlJob().Baseline = &choirv1.Baseline{Version: served.Version, Comparable: true,
 		Start: served.Variants[0].Blob[:]}
-	cmd.GetControlJob().Plan = review.Plan{Train: train, Anew: true, Trial: true}.Message()
+	cmd.GetControlJob().Plan = review.Plan{Train: train, FromScratch: true, Trial: true}.Message()
 	return c.proposer.ProposeAsLeader(j.ctx(), cmd)
 }
 

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"context"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/present/schemafit"
 	choirv1 "choir.example/proto/choir/v1"

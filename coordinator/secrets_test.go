@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 
 	"github.com/hashicorp/raft"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"

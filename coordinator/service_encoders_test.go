@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 )
 
 func TestAnEncoderLastsAsLongAsItsRelease(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -51,7 +51,7 @@ func (c *lineageService) Learnt(
 		for _, l := range contributed.Releases {
 			sure[l.Released] = append(sure[l.Released], contributions(l.Jobs)...)
 		}
-		for _, l := range contributed.Doubtful {
+		for _, l := range contributed.Uncertain {
 			doubtful[l.Released] = append(doubtful[l.Released], contributions(l.Jobs)...)
 		}
 		for name, j := range s.Jobs {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

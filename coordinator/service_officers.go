@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/pause"
 	"choir.example/privacy/audit"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"

@@ -6,7 +6,7 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"

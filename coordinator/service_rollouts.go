@@ -7,7 +7,7 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/canary"
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 

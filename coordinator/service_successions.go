@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"context"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/canary"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	choirv1 "choir.example/proto/choir/v1"
 	"github.com/hashicorp/raft"

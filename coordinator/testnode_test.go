@@ -9,9 +9,10 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
 	"choir.example/privacy/audit"
@@ -127,7 +128,7 @@ func (n *testNode) payload(t *choirv1.Task, q int32) *fedavg.Payload {
 	copy(p.Model[:], t.Model)
 	p.Weight = int64(len(n.rows))
 	evaluation := model.Evaluation{Examples: 2, Correct: 1, Loss: 2 << 20,
-		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins)}
+		Positives: make([]int64, eval.Bins), Negatives: make([]int64, eval.Bins)}
 	evaluation.Positives[600], evaluation.Negatives[400] = 1, 1
 	if n.blind {
 		evaluation = model.Evaluation{}

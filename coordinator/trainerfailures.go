@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

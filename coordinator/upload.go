@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 )
 

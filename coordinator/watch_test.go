@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 )
 
 // syncBuffer is a log buffer that is safe for concurrent reads and writes.

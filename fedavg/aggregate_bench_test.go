@@ -48,10 +48,10 @@ func BenchmarkAggregate(b *testing.B) {
 		name string
 		rule Rule
 	}{
-		{"median", CoordinateMedian{f}}, {"trimmed", TrimmedMean{f}}, {"krum", Krum{f}},
-		{"multikrum", MultiKrum{F: f}},
-		{"bulyan", Bulyan{f}}, {"geomedian", GeometricMedian{F: f, Smoothing: 1}},
-		{"clipping", CentredClipping{F: f}}, {"normbound", NormBound{F: f}}, {"fltrust", FLTrust{}},
+		{"median", CoordinateMedian{f}}, {"trimmed", trimmedMean{f}}, {"krum", krum{f}},
+		{"multikrum", multiKrum{F: f}},
+		{"bulyan", bulyan{f}}, {"geomedian", geometricMedian{F: f, Smoothing: 1}},
+		{"clipping", centredClipping{F: f}}, {"normbound", normBound{F: f}}, {"fltrust", flTrust{}},
 	} {
 		out, last := make([]float64, size), make([]float64, size)
 		run(r.name, func(b *testing.B) {

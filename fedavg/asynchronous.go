@@ -14,7 +14,7 @@ import (
 // training. Staler updates get less weight. The strategy may use only the parameter changes in an
 // update.
 //
-// The strategy's Server method returns ErrAsynchronous. The server calls the Arrive method instead,
+// The strategy's Server method returns errAsynchronous. The server calls the Arrive method instead,
 // which must give bit-identical results on every processor.
 type Asynchronous interface {
 	Strategy
@@ -26,9 +26,9 @@ type Asynchronous interface {
 	Arrive(a *Arrival) error
 }
 
-// ErrAsynchronous is returned by the Server method of an asynchronous strategy, which has no rounds
+// errAsynchronous is returned by the Server method of an asynchronous strategy, which has no rounds
 // to combine.
-var ErrAsynchronous = errors.New("cannot combine updates in a round: the strategy is " +
+var errAsynchronous = errors.New("cannot combine updates in a round: the strategy is " +
 	"asynchronous and applies updates as they arrive")
 
 // Arrival is the input and output of Asynchronous.Arrive. It summarises a full buffer of updates.

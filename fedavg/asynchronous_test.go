@@ -94,9 +94,9 @@ func (remember) Combine(c *Combination) error {
 // quarter of the way towards the node's model, to (5.5, 4). With a constant discount it moves
 // halfway, to (5, 3).
 func TestFedAsyncByHand(t *testing.T) {
-	for staleness, want := range map[Staleness][]float32{Polynomial: {5.5, 4}, "": {5.5, 4},
-		Constant: {5, 3}, Hinge: {5, 3}} {
-		a, s := buffered(t, FedAsync{Mixing: .5, Staleness: staleness}, [][]int32{{6, -2}}, []int{3})
+	for staleness, want := range map[Staleness][]float32{polynomial: {5.5, 4}, "": {5.5, 4},
+		constant: {5, 3}, hinge: {5, 3}} {
+		a, s := buffered(t, fedAsync{Mixing: .5, Staleness: staleness}, [][]int32{{6, -2}}, []int{3})
 		next, err := a.Arrived([]float32{6, 5}, nil, Buffered{Sum: s, Begun: []float32{1, 2}, Fleet: 5})
 		if err != nil || !slices.Equal(next, want) {
 			t.Errorf("%s: %v, %v, want %v", staleness, next, err, want)
@@ -111,10 +111,10 @@ func TestDiscounts(t *testing.T) {
 		want  float64
 	}{
 		{FedBuff{}, 0, 1}, {FedBuff{}, 8, 1. / 3},
-		{FedAsync{}, 0, 1}, {FedAsync{Staleness: Polynomial}, 15, .25},
-		{FedAsync{Staleness: Constant}, 99, 1},
-		{FedAsync{Staleness: Hinge}, 0, 1}, {FedAsync{Staleness: Hinge}, 4, 1},
-		{FedAsync{Staleness: Hinge}, 5, 1. / 11}, {FedAsync{Staleness: Hinge}, 14, 1. / 101},
+		{fedAsync{}, 0, 1}, {fedAsync{Staleness: polynomial}, 15, .25},
+		{fedAsync{Staleness: constant}, 99, 1},
+		{fedAsync{Staleness: hinge}, 0, 1}, {fedAsync{Staleness: hinge}, 4, 1},
+		{fedAsync{Staleness: hinge}, 5, 1. / 11}, {fedAsync{Staleness: hinge}, 14, 1. / 101},
 	} {
 		if got := c.s.Discount(c.stale); math.Abs(got-c.want) > 1e-15 {
 			t.Errorf("%+v, %d steps: %v, want %v", c.s, c.stale, got, c.want)
@@ -132,10 +132,10 @@ func TestDiscounts(t *testing.T) {
 
 // Asynchronous strategies have no rounds, so combining the updates of a round is an error.
 func TestAsynchronousHasNoRounds(t *testing.T) {
-	for _, s := range []Asynchronous{FedBuff{Rate: 1, K: 1}, FedAsync{Mixing: 1}} {
+	for _, s := range []Asynchronous{FedBuff{Rate: 1, K: 1}, fedAsync{Mixing: 1}} {
 		a, sum := buffered(t, s, [][]int32{{2}}, []int{0})
 		if _, err := a.Combine([]float32{1}, nil, Counted{Sum: sum, Fleet: 1}); !errors.Is(err,
-			ErrAsynchronous) {
+			errAsynchronous) {
 			t.Errorf("%T: %v", s, err)
 		}
 	}
@@ -212,7 +212,7 @@ func TestAsynchronousCheck(t *testing.T) {
 		}
 		for want, rule := range map[string]Rule{"the buffer size is 1; use " +
 			"fedbuff with": CoordinateMedian{},
-			"needs synchronous rounds": FLTrust{}} {
+			"needs synchronous rounds": flTrust{}} {
 			a.Rule = rule
 			refused := name == "fedasync" || a.Trusts()
 			if name == "fedasync" && !a.Trusts() {

@@ -34,7 +34,7 @@ func BenchmarkClient(b *testing.B) {
 		spec model.Spec
 		work Work
 	}{{"rec_mlp", model.RecommendMLP(users, items, 64, 128, 1), ratings}, {"2nn", mlp, images}} {
-		for _, s := range []Strategy{FedAvg{Rate: 1}, Scaffold{FedAvg{Rate: 1}}} {
+		for _, s := range []Strategy{FedAvg{Rate: 1}, scaffold{FedAvg{Rate: 1}}} {
 			name := map[bool]string{true: "fedavg", false: "scaffold"}[s.Needs().Vectors == 0]
 			b.Run(c.name+"/"+name, func(b *testing.B) {
 				network, err := c.spec.Compile()

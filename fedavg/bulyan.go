@@ -2,7 +2,7 @@ package fedavg
 
 import "choir.example/internal/kernel"
 
-// Bulyan is a robust aggregation rule (El Mhamdi et al. 2018, "The Hidden Vulnerability of
+// bulyan is a robust aggregation rule (El Mhamdi et al. 2018, "The Hidden Vulnerability of
 // Distributed Learning in Byzantium", §4). Given n vectors, of which up to f are Byzantine, it
 // works in two steps:
 //
@@ -12,20 +12,20 @@ import "choir.example/internal/kernel"
 // Krum scores a vector by its nearest neighbours. When too few vectors remain for the usual number
 // of neighbours, it uses one. If values are equally close to the median, the smaller ones are
 // preferred. Weights are ignored.
-type Bulyan struct {
+type bulyan struct {
 	F int // number of Byzantine nodes to tolerate; there must be at least 4F+3 updates
 }
 
 // Check implements Rule.
-func (r Bulyan) Check(updates int) error {
+func (r bulyan) Check(updates int) error {
 	return checkMinUpdates("bulyan", r.F, updates, fourTimesPlusThree)
 }
 
 // Needs implements Rule.
-func (Bulyan) Needs() RuleNeeds { return RuleNeeds{} }
+func (bulyan) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
-func (r Bulyan) Combine(c *Combination) error {
+func (r bulyan) Combine(c *Combination) error {
 	n := len(c.Vectors)
 	k := newNeighbours(squaredDistances(c.Vectors), n, r.F)
 	var chosen []int

@@ -75,7 +75,7 @@ func (a *Algorithm) strategyPart() capability.Part {
 		p.Needs |= capability.Native
 	}
 	switch a.Strategy.(type) {
-	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
+	case FedAvg, FedSGD, fedAvgM, fedAdagrad, fedAdam, fedYogi:
 		if needs.Uniform && mechanism.Of(a.Privacy).Part.Needs&capability.OneGradient != 0 {
 			p.Instead = "remove strategy.uniform"
 		} else {
@@ -87,7 +87,7 @@ func (a *Algorithm) strategyPart() capability.Part {
 	}
 	// The weight of an update is public, and q-FedAvg derives it from the node's loss. This reveals
 	// each node's exact loss.
-	if _, ok := a.Strategy.(QFedAvg); ok {
+	if _, ok := a.Strategy.(qFedAvg); ok {
 		p.Needs |= capability.ExactMetrics | capability.SingleReports
 	}
 	return p

@@ -49,7 +49,7 @@ func (a *Algorithm) checkCentral() error {
 		return mechanism.NotCentral("robust", "the noise covers only the sum of the updates")
 	}
 	switch a.Strategy.(type) {
-	case FedAvg, FedSGD, FedProx, FedAvgM, FedAdagrad, FedAdam, FedYogi:
+	case FedAvg, FedSGD, FedProx, fedAvgM, fedAdagrad, fedAdam, fedYogi:
 		return nil
 	}
 	return setting.Errorf("strategy.name", " cannot be used with protect: node; expected fedavg, "+

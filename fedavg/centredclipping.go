@@ -5,29 +5,29 @@ import (
 	"slices"
 )
 
-// CentredClipping is a robust aggregator that uses the previous round's result as a centre. It
+// centredClipping is a robust aggregator that uses the previous round's result as a centre. It
 // clips each vector's difference from the centre to a maximum norm (the radius), and moves the
 // centre by the mean of the clipped differences. Weights are ignored. See Karimireddy et al. 2021,
 // "Learning from History for Byzantine Robust Optimization", Algorithm 2.
 //
 // The paper uses a fixed radius. Here a radius of 0 selects the median norm of the differences. The
 // median adapts as training progresses, and a minority of the nodes cannot control it.
-type CentredClipping struct {
+type centredClipping struct {
 	F          int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
 	Radius     float64 // τ, in quantisation steps; 0 selects the median distance from the centre
 	Iterations int     // L, the number of clipping iterations; 0 means 1
 }
 
 // Check implements Rule.
-func (r CentredClipping) Check(updates int) error {
+func (r centredClipping) Check(updates int) error {
 	return checkMinUpdates("centred-clipping", r.F, updates, majority)
 }
 
 // Needs implements Rule.
-func (CentredClipping) Needs() RuleNeeds { return RuleNeeds{Memory: true} }
+func (centredClipping) Needs() RuleNeeds { return RuleNeeds{Memory: true} }
 
 // Combine implements Rule.
-func (r CentredClipping) Combine(c *Combination) error {
+func (r centredClipping) Combine(c *Combination) error {
 	copy(c.Out, c.Last)
 	n := float64(len(c.Vectors))
 	for range cmp.Or(r.Iterations, 1) {

@@ -35,7 +35,7 @@ func (s shifting) Local(l *Local) error {
 // A client that previously trained on other rows produces the same update as a new client. Adding
 // only the changed parameters to a sum gives the same result as adding all parameters.
 func TestReusedClientEqualsNewOne(t *testing.T) {
-	for _, s := range []Strategy{FedAvg{Rate: 1}, Scaffold{FedAvg{Rate: 1}}, shifting{}} {
+	for _, s := range []Strategy{FedAvg{Rate: 1}, scaffold{FedAvg{Rate: 1}}, shifting{}} {
 		a := ratings(t, s)
 		used, err := NewClient(a)
 		must(t, err)

@@ -6,10 +6,10 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// FedAsync is asynchronous federated optimization (Xie et al. 2019, Algorithm 1): each arriving
+// fedAsync is asynchronous federated optimization (Xie et al. 2019, Algorithm 1): each arriving
 // model is mixed into the global one, x ← (1−α_t)·x + α_t·x_new with α_t = α·s(stale). The proximal
 // term μ, the paper's ρ, keeps nodes close to the model they started from.
-type FedAsync struct {
+type fedAsync struct {
 	Mixing    float64 // α, the mixing weight, in (0, 1]
 	Mu        float64 // μ, the weight of the proximal term, at least 0
 	Staleness Staleness
@@ -22,16 +22,16 @@ type Staleness string
 // These are the functions that the FedAsync paper uses to weight an update by its staleness, with
 // the parameters from the paper's experiments.
 const (
-	Polynomial Staleness = "polynomial" // weight is 1/√(1+stale)
-	Hinge      Staleness = "hinge"      // weight is 1 if stale ≤ 4, else 1/(10·(stale−4)+1)
-	Constant   Staleness = "constant"   // weight is always 1
+	polynomial Staleness = "polynomial" // weight is 1/√(1+stale)
+	hinge      Staleness = "hinge"      // weight is 1 if stale ≤ 4, else 1/(10·(stale−4)+1)
+	constant   Staleness = "constant"   // weight is always 1
 )
 
 // Needs implements Strategy.
-func (FedAsync) Needs() Needs { return Needs{Uniform: true} }
+func (fedAsync) Needs() Needs { return Needs{Uniform: true} }
 
 // Local implements Strategy.
-func (f FedAsync) Local(l *Local) error {
+func (f fedAsync) Local(l *Local) error {
 	if f.Mu == 0 {
 		return FedAvg{}.Local(l)
 	}
@@ -39,25 +39,25 @@ func (f FedAsync) Local(l *Local) error {
 }
 
 // Server implements Strategy.
-func (FedAsync) Server(*Round) error { return ErrAsynchronous }
+func (fedAsync) Server(*Round) error { return errAsynchronous }
 
 // Buffer implements Asynchronous.
-func (FedAsync) Buffer() int { return 1 }
+func (fedAsync) Buffer() int { return 1 }
 
 // Discount implements Asynchronous.
-func (f FedAsync) Discount(stale int) float64 {
+func (f fedAsync) Discount(stale int) float64 {
 	const a, b = 10, 4
 	switch {
-	case f.Staleness == Constant || f.Staleness == Hinge && stale <= b:
+	case f.Staleness == constant || f.Staleness == hinge && stale <= b:
 		return 1
-	case f.Staleness == Hinge:
+	case f.Staleness == hinge:
 		return 1 / float64(a*(stale-b)+1)
 	}
 	return 1 / math.Sqrt(float64(1+stale))
 }
 
 // Arrive implements Asynchronous.
-func (f FedAsync) Arrive(a *Arrival) error {
+func (f fedAsync) Arrive(a *Arrival) error {
 	alpha := f.Mixing * a.Discount
 	for i, d := range a.Delta {
 		arrived := float64(a.Begun[i]) + d
@@ -67,9 +67,9 @@ func (f FedAsync) Arrive(a *Arrival) error {
 }
 
 // Check returns an error that names the first invalid setting. Algorithm.Check calls it.
-func (f FedAsync) Check(*Algorithm) error {
+func (f fedAsync) Check(*Algorithm) error {
 	switch f.Staleness {
-	case "", Polynomial, Hinge, Constant:
+	case "", polynomial, hinge, constant:
 	default:
 		return setting.Errorf("strategy.staleness",
 			" is %.40q; expected polynomial, hinge or constant", f.Staleness)

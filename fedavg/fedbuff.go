@@ -18,7 +18,7 @@ func (FedBuff) Needs() Needs { return Needs{Uniform: true} }
 func (FedBuff) Local(l *Local) error { return FedAvg{}.Local(l) }
 
 // Server implements Strategy.
-func (FedBuff) Server(*Round) error { return ErrAsynchronous }
+func (FedBuff) Server(*Round) error { return errAsynchronous }
 
 // Buffer implements Asynchronous.
 func (f FedBuff) Buffer() int { return f.K }

@@ -7,7 +7,7 @@ import (
 	"choir.example/model"
 )
 
-// FedDF averages the nodes' models and then distils their ensemble into the average (Lin et al.
+// fedDF averages the nodes' models and then distils their ensemble into the average (Lin et al.
 // 2020, "Ensemble Distillation for Robust Model Fusion in Federated Learning", Algorithm 1). The
 // teacher is the mean of all models' logits on public unlabelled inputs. The student starts from
 // the FedAvg result and is trained on the teacher's predictions, with Adam and a cosine schedule.
@@ -15,7 +15,7 @@ import (
 //
 // The exact result of this training depends on the processor. Two coordinators could therefore
 // compute different models from the same updates, so only one coordinator computes the model.
-type FedDF struct {
+type fedDF struct {
 	FedAvg
 	Epochs       int     // number of passes over the public inputs
 	LearningRate float64 // Adam's learning rate
@@ -25,10 +25,10 @@ type FedDF struct {
 const distilBatch = 128
 
 // Needs implements Strategy.
-func (f FedDF) Needs() Needs { return Needs{Uniform: f.Uniform, Each: true, Public: true} }
+func (f fedDF) Needs() Needs { return Needs{Uniform: f.Uniform, Each: true, Public: true} }
 
 // Server implements Strategy.
-func (f FedDF) Server(r *Round) error {
+func (f fedDF) Server(r *Round) error {
 	if err := f.FedAvg.Server(r); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (r *Round) softTargets() []float32 {
 }
 
 // Check returns an error if the model's loss function does not support soft targets.
-func (FedDF) Check(a *Algorithm) error {
+func (fedDF) Check(a *Algorithm) error {
 	if _, err := a.Network.Distilling(); err != nil {
 		return setting.Errorf("strategy", ": feddf: %w", err)
 	}

@@ -2,14 +2,14 @@ package fedavg
 
 import "choir.example/internal/kernel"
 
-// FedDyn is a strategy that adds a regulariser to each node's loss, so that the nodes' optima
+// fedDyn is a strategy that adds a regulariser to each node's loss, so that the nodes' optima
 // converge to the global optimum (Acar et al. 2021, "Federated Learning Based on Dynamic
 // Regularization", Algorithm 1). The regulariser changes in every round.
 //
 // A node with loss L and parameters θ minimises L(θ) − ⟨g, θ⟩ + α/2·‖θ − θ_global‖². Here g is the
 // node's state: the gradient of L at the end of its previous round. The server's state h is the
 // mean of all nodes' g. The server subtracts h/α from the model. All means are unweighted.
-type FedDyn struct {
+type fedDyn struct {
 	// Alpha is the regularisation weight α, which must be positive. A smaller α lets nodes move
 	// further from the global model, and increases the correction that the server applies to the
 	// model.
@@ -17,10 +17,10 @@ type FedDyn struct {
 }
 
 // Needs implements Strategy.
-func (FedDyn) Needs() Needs { return Needs{Uniform: true, Memory: 1, State: 1} }
+func (fedDyn) Needs() Needs { return Needs{Uniform: true, Memory: 1, State: 1} }
 
 // Local implements Strategy.
-func (f FedDyn) Local(l *Local) error {
+func (f fedDyn) Local(l *Local) error {
 	g, alpha := l.Memory[0], float32(f.Alpha)
 	// the regularised gradient is ∇L − g + α(θ − θ_global)
 	l.Config.Adjust = func(at int, params, grad []float32) {
@@ -41,7 +41,7 @@ func (f FedDyn) Local(l *Local) error {
 }
 
 // Server implements Strategy.
-func (f FedDyn) Server(r *Round) error {
+func (f fedDyn) Server(r *Round) error {
 	h, share := r.State[0], r.Share()
 	// Update the server's state h and the model θ. With Δ the mean update and `share` the fraction
 	// of nodes that participated, h ← h − α·share·Δ and θ ← θ + Δ − h/α.
@@ -55,4 +55,4 @@ func (f FedDyn) Server(r *Round) error {
 
 // Check returns an error if updates are clipped. FedDyn requires the server's state (h) to equal
 // the mean of all nodes' states (g), and clipping would break that equality.
-func (FedDyn) Check(a *Algorithm) error { return a.checkUnclipped("feddyn") }
+func (fedDyn) Check(a *Algorithm) error { return a.checkUnclipped("feddyn") }

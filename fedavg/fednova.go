@@ -2,7 +2,7 @@ package fedavg
 
 import "cmp"
 
-// FedNova averages normalised deltas, so that a node that takes more steps than others does not
+// fedNova averages normalised deltas, so that a node that takes more steps than others does not
 // pull the model towards its own optimum (Wang et al. 2020, "Tackling the Objective Inconsistency
 // Problem in Heterogeneous Federated Optimization", §4, equation 8). Each node divides its delta by
 // ‖a‖₁, its effective number of local steps. The server multiplies the mean of the results by τ_eff
@@ -11,7 +11,7 @@ import "cmp"
 // For plain SGD, ‖a‖₁ is the number of steps. With momentum, a proximal term or a schedule, it
 // follows Table 1 of the paper and equals model.TrainConfig.Travel divided by the learning rate. If
 // ‖a‖₁ is the same on all nodes, FedNova is equivalent to FedAvg.
-type FedNova struct {
+type fedNova struct {
 	FedAvg
 	Mu float64 // μ, the weight of FedProx's proximal term; 0 disables it
 }
@@ -26,10 +26,10 @@ type FedNova struct {
 const novaSteps = 4
 
 // Needs implements Strategy.
-func (f FedNova) Needs() Needs { return Needs{Uniform: f.Uniform, Partial: true, Scalars: 1} }
+func (f fedNova) Needs() Needs { return Needs{Uniform: f.Uniform, Partial: true, Scalars: 1} }
 
 // Local implements Strategy.
-func (f FedNova) Local(l *Local) error {
+func (f fedNova) Local(l *Local) error {
 	if f.Mu > 0 {
 		l.addProximalTerm(f.Mu)
 	}
@@ -51,7 +51,7 @@ func (f FedNova) Local(l *Local) error {
 }
 
 // Server implements Strategy.
-func (f FedNova) Server(r *Round) error {
+func (f fedNova) Server(r *Round) error {
 	r.Move(f.Rate*r.Scalar(0), r.Delta())
 	return nil
 }
@@ -59,6 +59,6 @@ func (f FedNova) Server(r *Round) error {
 // Check rejects optimisers for which FedNova cannot compute the effective number of local steps
 // (‖a‖₁). It also rejects clipping. FedNova rescales each delta, so the delta's norm does not show
 // how much the node's model changed.
-func (f FedNova) Check(a *Algorithm) error {
+func (f fedNova) Check(a *Algorithm) error {
 	return cmp.Or(a.checkLocalOptimiser(f.Mu), a.checkUnclipped("fednova"))
 }

@@ -16,21 +16,21 @@ type Personal interface {
 	Personal(l *Local) error
 }
 
-// FedPer applies FedAvg to some layers and keeps the other, personal layers on each node
+// fedPer applies FedAvg to some layers and keeps the other, personal layers on each node
 // (Arivazhagan et al. 2019, "Federated Learning with Personalization Layers", Algorithms 1 and 2).
 // A node trains all layers, but sends a zero delta for the personal ones, so they never change in
 // the global model. The node stores its personal layers as their difference from the global model.
-type FedPer struct {
+type fedPer struct {
 	FedAvg
 	Layers []string // names of the personal layers
 	Last   int      // number of final trainable layers that are personal
 }
 
 // Needs implements Strategy.
-func (f FedPer) Needs() Needs { return Needs{Uniform: f.Uniform, Memory: 1} }
+func (f fedPer) Needs() Needs { return Needs{Uniform: f.Uniform, Memory: 1} }
 
 // Personal implements Personal.
-func (f FedPer) Personal(l *Local) error {
+func (f fedPer) Personal(l *Local) error {
 	layers, err := f.personalRanges(l.Network)
 	for _, r := range layers {
 		for i := r.From; i < r.To; i++ {
@@ -41,7 +41,7 @@ func (f FedPer) Personal(l *Local) error {
 }
 
 // Local implements Strategy.
-func (f FedPer) Local(l *Local) error {
+func (f fedPer) Local(l *Local) error {
 	layers, err := f.personalRanges(l.Network)
 	if err := cmp.Or(err, f.Personal(l)); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (f FedPer) Local(l *Local) error {
 // Check returns an error if a named layer does not exist, or if no layer or every layer is
 // personal. It also rejects logit adjustment, because personal layers should learn their node's
 // class frequencies.
-func (f FedPer) Check(a *Algorithm) error {
+func (f fedPer) Check(a *Algorithm) error {
 	if a.Local.LogitAdjustment {
 		return setting.Errorf("local.logit_adjustment",
 			" cannot be used with fedper, because it would stop the personal layers from learning each "+
@@ -71,7 +71,7 @@ func (f FedPer) Check(a *Algorithm) error {
 }
 
 // personalRanges returns the parameter ranges of the personal layers.
-func (f FedPer) personalRanges(n *model.Network) ([]model.Range, error) {
+func (f fedPer) personalRanges(n *model.Network) ([]model.Range, error) {
 	all := slices.DeleteFunc(n.Layers(),
 		func(l model.LayerInfo) bool { return l.Parameters == 0 || l.Frozen })
 	var known []string

@@ -58,7 +58,7 @@ func perNodes(
 // are correct, so nothing changes.
 func TestFedPerByHand(t *testing.T) {
 	for rounds := 1; rounds <= 2; rounds++ {
-		global, own := perNodes(t, FedPer{FedAvg{Rate: 1}, nil, 1}, rounds, 2, 0)
+		global, own := perNodes(t, fedPer{FedAvg{Rate: 1}, nil, 1}, rounds, 2, 0)
 		for i, want := range [][]float32{{1, 0, 1, 0}, {1, 0, 1.5, .5}, {1, 0, .5, -.5}} {
 			if got := append([][]float32{global}, own...)[i]; !slices.Equal(got, want) {
 				t.Errorf("after %d rounds: model %d is %v, want %v", rounds, i, got, want)
@@ -66,7 +66,7 @@ func TestFedPerByHand(t *testing.T) {
 		}
 	}
 	// If the first layer is personal, all nodes share the last one.
-	global, own := perNodes(t, FedPer{FedAvg{Rate: 1}, []string{"first"}, 0}, 1, 2, 0)
+	global, own := perNodes(t, fedPer{FedAvg{Rate: 1}, []string{"first"}, 0}, 1, 2, 0)
 	if !slices.Equal(global, []float32{1, 0, 1, 0}) ||
 		!slices.Equal(own[0], []float32{1.5, .5, 1, 0}) {
 		t.Errorf("%v and %v", global, own)
@@ -75,7 +75,7 @@ func TestFedPerByHand(t *testing.T) {
 
 // With personal layers the nodes can learn targets that contradict each other.
 func TestFedPerLearnsWhatDiffers(t *testing.T) {
-	_, own := perNodes(t, FedPer{FedAvg{Rate: 1}, nil, 1}, 30, 3, -2, .5)
+	_, own := perNodes(t, fedPer{FedAvg{Rate: 1}, nil, 1}, 30, 3, -2, .5)
 	for i, want := range []float32{3, -2, .5} {
 		p := own[i]
 		if got := (p[0]+p[1])*p[2] + p[3]; math.Abs(float64(got-want)) > .01 {

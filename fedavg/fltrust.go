@@ -2,22 +2,22 @@ package fedavg
 
 import "fmt"
 
-// FLTrust compares each vector with a trusted update that the server computes from its own
+// flTrust compares each vector with a trusted update that the server computes from its own
 // examples. It scales each vector to the trusted update's norm and weights it by their cosine
 // similarity, or by 0 if the similarity is negative (Cao et al. 2021, "FLTrust: Byzantine-robust
 // Federated Learning via Trust Bootstrapping", §IV). If every weight is 0, the model does not
 // change. FLTrust tolerates any number of Byzantine nodes. The weights that nodes report are
 // ignored.
-type FLTrust struct{}
+type flTrust struct{}
 
 // Check implements Rule.
-func (FLTrust) Check(updates int) error { return checkMinUpdates("fltrust", 0, updates, majority) }
+func (flTrust) Check(updates int) error { return checkMinUpdates("fltrust", 0, updates, majority) }
 
 // Needs implements Rule.
-func (FLTrust) Needs() RuleNeeds { return RuleNeeds{Trusted: true} }
+func (flTrust) Needs() RuleNeeds { return RuleNeeds{Trusted: true} }
 
 // Combine implements Rule.
-func (FLTrust) Combine(c *Combination) error {
+func (flTrust) Combine(c *Combination) error {
 	if len(c.Trusted) != len(c.Out) {
 		return fmt.Errorf("the trusted update has %d coordinates; expected %d",
 			len(c.Trusted), len(c.Out))

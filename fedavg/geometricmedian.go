@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// GeometricMedian finds the point that minimises the sum of distances to the vectors, using the
+// geometricMedian finds the point that minimises the sum of distances to the vectors, using the
 // smoothed Weiszfeld algorithm (Pillutla et al. 2022, "Robust Aggregation for Federated Learning",
 // Algorithm 2, RFA).
 //
@@ -16,22 +16,22 @@ import (
 //
 // The paper weights each vector by its node's number of examples. Here those weights are ignored,
 // because a Byzantine node can claim any number.
-type GeometricMedian struct {
+type geometricMedian struct {
 	F          int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
 	Smoothing  float64 // lower bound on distances (ν), in quantisation steps
 	Iterations int     // maximum number of iterations; 0 means 100
 }
 
 // Check implements Rule.
-func (r GeometricMedian) Check(updates int) error {
+func (r geometricMedian) Check(updates int) error {
 	return checkMinUpdates("geometric-median", r.F, updates, majority)
 }
 
 // Needs implements Rule.
-func (GeometricMedian) Needs() RuleNeeds { return RuleNeeds{} }
+func (geometricMedian) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
-func (r GeometricMedian) Combine(c *Combination) error {
+func (r geometricMedian) Combine(c *Combination) error {
 	r.Smoothing = c.onGrid(r.Smoothing)
 	addWeighted(c.Vectors, r.weights(squaredDistances(c.Vectors), len(c.Vectors)), c.Out)
 	return nil
@@ -43,7 +43,7 @@ const weiszfeldTolerance = 1e-12
 
 // weights returns n weights that sum to 1, such that the weighted mean of the n vectors is their
 // geometric median.
-func (r GeometricMedian) weights(squared []float64, n int) []float64 {
+func (r geometricMedian) weights(squared []float64, n int) []float64 {
 	w, next := make([]float64, n), make([]float64, n)
 	for i := range w {
 		w[i] = 1 / float64(n)

@@ -8,37 +8,37 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Krum selects the single vector with the smallest sum of squared distances to its n-f-2 nearest
+// krum selects the single vector with the smallest sum of squared distances to its n-f-2 nearest
 // neighbours (Blanchard et al. 2017, "Machine Learning with Adversaries: Byzantine Tolerant
 // Gradient Descent", §4). Ties are broken by node name. Weights are ignored.
-type Krum struct {
+type krum struct {
 	F int // number of Byzantine nodes to tolerate; requires n ≥ 2f+3
 }
 
 // Check implements Rule.
-func (r Krum) Check(updates int) error {
+func (r krum) Check(updates int) error {
 	return checkMinUpdates("krum", r.F, updates, twicePlusThree)
 }
 
 // Needs implements Rule.
-func (Krum) Needs() RuleNeeds { return RuleNeeds{} }
+func (krum) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
-func (r Krum) Combine(c *Combination) error {
+func (r krum) Combine(c *Combination) error {
 	k := newNeighbours(squaredDistances(c.Vectors), len(c.Vectors), r.F)
 	mean(c.Vectors[k.best():][:1], c.Out)
 	return nil
 }
 
-// MultiKrum averages the vectors with the best Krum scores (Blanchard et al. 2017, §4,
+// multiKrum averages the vectors with the best Krum scores (Blanchard et al. 2017, §4,
 // "Multi-Krum"). Weights are ignored.
-type MultiKrum struct {
+type multiKrum struct {
 	F      int // number of Byzantine nodes to tolerate; requires n ≥ 2f+3
 	Select int // number of vectors to average, at most n-f; 0 means n-f
 }
 
 // Check implements Rule.
-func (r MultiKrum) Check(updates int) error {
+func (r multiKrum) Check(updates int) error {
 	if err := checkMinUpdates("multi-krum", r.F, updates, twicePlusThree); err != nil {
 		return err
 	}
@@ -51,10 +51,10 @@ func (r MultiKrum) Check(updates int) error {
 }
 
 // Needs implements Rule.
-func (MultiKrum) Needs() RuleNeeds { return RuleNeeds{} }
+func (multiKrum) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
-func (r MultiKrum) Combine(c *Combination) error {
+func (r multiKrum) Combine(c *Combination) error {
 	n := len(c.Vectors)
 	k := newNeighbours(squaredDistances(c.Vectors), n, r.F)
 	order := indices(n)

@@ -1,24 +1,24 @@
 package fedavg
 
-// NormBound clips each vector to a maximum norm and averages the results (Sun et al. 2019, "Can You
+// normBound clips each vector to a maximum norm and averages the results (Sun et al. 2019, "Can You
 // Really Backdoor Federated Learning?", §4). The paper uses a fixed norm; here a norm of 0 selects
 // the median of the vectors' norms. A Byzantine node keeps some influence, but no more than an
 // honest node. Weights are ignored.
-type NormBound struct {
+type normBound struct {
 	F    int     // number of Byzantine nodes to tolerate (under half of the nodes); 0 if unspecified
 	Norm float64 // maximum norm, in grid units; 0 selects the median norm
 }
 
 // Check implements Rule.
-func (r NormBound) Check(updates int) error {
+func (r normBound) Check(updates int) error {
 	return checkMinUpdates("norm-bound", r.F, updates, majority)
 }
 
 // Needs implements Rule.
-func (NormBound) Needs() RuleNeeds { return RuleNeeds{} }
+func (normBound) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
-func (r NormBound) Combine(c *Combination) error {
+func (r normBound) Combine(c *Combination) error {
 	norms := make([]float64, len(c.Vectors))
 	for i, v := range c.Vectors {
 		norms[i] = norm(v)

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/intcodec"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol/device"
@@ -279,7 +280,7 @@ func (f wireFormat) readEvaluations(r *canon.Reader, maxN int) []model.Evaluatio
 		r.Fail("got %d evaluations; expected at most %d", n, maxN)
 	}
 	for len(es) < n && r.Err() == nil {
-		histogram := f.countsReader(2 * model.Bins)
+		histogram := f.countsReader(2 * eval.Bins)
 		es = append(es, model.Evaluation{
 			Examples: r.Int(), Correct: r.Int(), Loss: r.Int(),
 			Positives: histogram(r), Negatives: histogram(r),

@@ -20,13 +20,6 @@ const (
 	ProtectNode    = mechanism.Node
 )
 
-// UpdatesMasked is the value of Privacy.Updates that enables secure aggregation.
-const UpdatesMasked = mechanism.Masked
-
-// NoColluders is the value of Privacy.Colluders that means no colluding nodes. The value 0 selects
-// the default instead.
-const NoColluders = mechanism.NoColluders
-
 // applyPrivacy applies the privacy settings to an algorithm whose strategy and grid are already
 // set. It does not validate the noise settings.
 func (s *Settings) applyPrivacy(a *Algorithm) error {

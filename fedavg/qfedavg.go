@@ -2,14 +2,14 @@ package fedavg
 
 import "math"
 
-// QFedAvg gives more weight to nodes on which the model has a high loss (Li et al. 2020, "Fair
+// qFedAvg gives more weight to nodes on which the model has a high loss (Li et al. 2020, "Fair
 // Resource Allocation in Federated Learning", Algorithm 2). It minimises Σ F^(q+1)/(q+1) over the
 // nodes' losses F. A node's number of examples does not affect its weight.
 //
 // The paper's step is Σ Δ_k / Σ h_k, where Δ_k = F^q·L·(w − w_k), h_k = q·F^(q−1)·‖L(w − w_k)‖² +
 // L·F^q, and L is the inverse of the local learning rate. With F^q as each update's weight, this
 // equals the weighted mean of the deltas divided by the weighted mean of 1 + q·L·‖w − w_k‖²/F.
-type QFedAvg struct {
+type qFedAvg struct {
 	Q float64 // fairness exponent, at least 0; larger is fairer, and 0 is unweighted FedAvg
 }
 
@@ -18,10 +18,10 @@ type QFedAvg struct {
 const maxFairLoss = 4
 
 // Needs implements Strategy.
-func (q QFedAvg) Needs() Needs { return Needs{Scalars: 1} }
+func (q qFedAvg) Needs() Needs { return Needs{Scalars: 1} }
 
 // Local implements Strategy.
-func (q QFedAvg) Local(l *Local) error {
+func (q qFedAvg) Local(l *Local) error {
 	loss, err := l.Loss()
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (l *Local) squaredDeltaNorm() (square float64) {
 }
 
 // Server implements Strategy.
-func (QFedAvg) Server(r *Round) error {
+func (qFedAvg) Server(r *Round) error {
 	r.Move(1/r.Scalar(0), r.Delta())
 	return nil
 }

@@ -49,20 +49,20 @@ type ruleKind struct {
 var rules = map[string]ruleKind{
 	"median": {"f bucket",
 		func(s RobustSettings, _ float64) Rule { return CoordinateMedian{s.F} }},
-	"trimmed-mean": {"f! bucket", func(s RobustSettings, _ float64) Rule { return TrimmedMean{s.F} }},
-	"krum":         {"f! bucket", func(s RobustSettings, _ float64) Rule { return Krum{s.F} }},
+	"trimmed-mean": {"f! bucket", func(s RobustSettings, _ float64) Rule { return trimmedMean{s.F} }},
+	"krum":         {"f! bucket", func(s RobustSettings, _ float64) Rule { return krum{s.F} }},
 	"multi-krum": {"f! select bucket",
-		func(s RobustSettings, _ float64) Rule { return MultiKrum{s.F, s.Select} }},
-	"bulyan": {"f! bucket", func(s RobustSettings, _ float64) Rule { return Bulyan{s.F} }},
+		func(s RobustSettings, _ float64) Rule { return multiKrum{s.F, s.Select} }},
+	"bulyan": {"f! bucket", func(s RobustSettings, _ float64) Rule { return bulyan{s.F} }},
 	"geometric-median": {"f smoothing iterations bucket", func(s RobustSettings, step float64) Rule {
-		return GeometricMedian{s.F, cmp.Or(s.Smoothing, 1e-6) / step, s.Iterations}
+		return geometricMedian{s.F, cmp.Or(s.Smoothing, 1e-6) / step, s.Iterations}
 	}},
 	"centred-clipping": {"f radius iterations bucket", func(s RobustSettings, step float64) Rule {
-		return CentredClipping{s.F, s.Radius / step, s.Iterations}
+		return centredClipping{s.F, s.Radius / step, s.Iterations}
 	}},
 	"norm-bound": {"f norm",
-		func(s RobustSettings, step float64) Rule { return NormBound{s.F, s.Norm / step} }},
-	"fltrust": {"root", func(RobustSettings, float64) Rule { return FLTrust{} }},
+		func(s RobustSettings, step float64) Rule { return normBound{s.F, s.Norm / step} }},
+	"fltrust": {"root", func(RobustSettings, float64) Rule { return flTrust{} }},
 }
 
 // Rules returns the sorted names of all aggregation rules.

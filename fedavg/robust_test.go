@@ -52,31 +52,31 @@ func robustRules() []named {
 		{"median", CoordinateMedian{f}, func(v [][]int32, _ []int32, _ []float64) []float64 {
 			return byColumn(v, func(x []float64) float64 { return (x[(len(x)-1)/2] + x[len(x)/2]) / 2 })
 		}},
-		{"trimmed-mean", TrimmedMean{f}, func(v [][]int32, _ []int32, _ []float64) []float64 {
+		{"trimmed-mean", trimmedMean{f}, func(v [][]int32, _ []int32, _ []float64) []float64 {
 			return byColumn(v, func(x []float64) float64 { return meanOf(x[f : len(x)-f]) })
 		}},
-		{"krum", Krum{f}, func(v [][]int32, _ []int32,
+		{"krum", krum{f}, func(v [][]int32, _ []int32,
 			_ []float64) []float64 {
 			return naiveMultiKrum(v, f, 1)
 		}},
-		{"multi-krum", MultiKrum{F: f},
+		{"multi-krum", multiKrum{F: f},
 			func(v [][]int32, _ []int32, _ []float64) []float64 { return naiveMultiKrum(v, f, len(v)-f) }},
-		{"multi-krum of 3", MultiKrum{F: f, Select: 3},
+		{"multi-krum of 3", multiKrum{F: f, Select: 3},
 			func(v [][]int32, _ []int32, _ []float64) []float64 { return naiveMultiKrum(v, f, 3) }},
-		{"bulyan", Bulyan{f},
+		{"bulyan", bulyan{f},
 			func(v [][]int32, _ []int32, _ []float64) []float64 { return naiveBulyan(v, f) }},
-		{"geometric-median", GeometricMedian{F: f, Smoothing: 1e-6, Iterations: 1000},
+		{"geometric-median", geometricMedian{F: f, Smoothing: 1e-6, Iterations: 1000},
 			func(v [][]int32, _ []int32, _ []float64) []float64 {
 				return naiveWeiszfeld(v, 1e-6)
 			}},
-		{"centred-clipping", CentredClipping{F: f, Radius: 3000, Iterations: 3},
+		{"centred-clipping", centredClipping{F: f, Radius: 3000, Iterations: 3},
 			func(v [][]int32, _ []int32, last []float64) []float64 {
 				return naiveClipping(v, last, 3000, 3)
 			}},
-		{"norm-bound", NormBound{F: f, Norm: 20000}, func(v [][]int32, _ []int32, _ []float64) []float64 {
+		{"norm-bound", normBound{F: f, Norm: 20000}, func(v [][]int32, _ []int32, _ []float64) []float64 {
 			return naiveClipping(v, make([]float64, len(v[0])), 20000, 1)
 		}},
-		{"fltrust", FLTrust{},
+		{"fltrust", flTrust{},
 			func(v [][]int32, trusted []int32, _ []float64) []float64 { return naiveTrust(v, trusted) }},
 	}
 }
@@ -290,8 +290,8 @@ func TestByzantineNodesDoNotDecide(t *testing.T) {
 	for _, r := range append(robustRules(),
 		named{name: "bucketing", rule: Bucketing{CoordinateMedian{liarsInTests}, liarsInTests, 2}},
 		named{name: "centred-clipping, median radius",
-			rule: CentredClipping{F: liarsInTests, Iterations: 20}},
-		named{name: "norm-bound, median", rule: NormBound{F: liarsInTests}}) {
+			rule: centredClipping{F: liarsInTests, Iterations: 20}},
+		named{name: "norm-bound, median", rule: normBound{F: liarsInTests}}) {
 		rng := rand.New(rand.NewPCG(4, 4))
 		v := cloud(rng, n, size)
 		if r.name == "bulyan" {
@@ -349,15 +349,15 @@ func TestRulesByHand(t *testing.T) {
 		want float64 // expected value of both coordinates
 	}{
 		{CoordinateMedian{1}, 2},
-		{TrimmedMean{1}, 4. / 3},
-		{Krum{1}, 0},
-		{MultiKrum{F: 1}, 1},
-		{MultiKrum{F: 1, Select: 1}, 0},
-		{FLTrust{}, 3 / (2 + math.Sqrt2)},
-		{CentredClipping{F: 1, Radius: math.Sqrt(8)}, 6. / 5},
-		{NormBound{F: 1, Norm: math.Sqrt(8)}, 6. / 5},
+		{trimmedMean{1}, 4. / 3},
+		{krum{1}, 0},
+		{multiKrum{F: 1}, 1},
+		{multiKrum{F: 1, Select: 1}, 0},
+		{flTrust{}, 3 / (2 + math.Sqrt2)},
+		{centredClipping{F: 1, Radius: math.Sqrt(8)}, 6. / 5},
+		{normBound{F: 1, Norm: math.Sqrt(8)}, 6. / 5},
 		// the norms are 0, 2, 2, √8, 141, and their median is 2
-		{NormBound{F: 1}, (2 + 2/math.Sqrt2 + 2/math.Sqrt2) / 5},
+		{normBound{F: 1}, (2 + 2/math.Sqrt2 + 2/math.Sqrt2) / 5},
 	} {
 		got := combineBy(t, c.rule, v, []int32{1, 1}, []float64{0, 0})
 		if !closeTo(got, []float64{c.want, c.want}, 1e-12) {
@@ -379,7 +379,7 @@ func TestRulesByHand(t *testing.T) {
 // So the selected values are 0, 1, 2, 3, 4. Their median is 2, and 1, 2, 3 are closest to it.
 func TestBulyanByHand(t *testing.T) {
 	v := [][]int32{{0}, {1}, {2}, {3}, {4}, {5}, {1000}}
-	if got := combineBy(t, Bulyan{1}, v, nil, nil); got[0] != 2 {
+	if got := combineBy(t, bulyan{1}, v, nil, nil); got[0] != 2 {
 		t.Errorf("%v, want 2", got)
 	}
 }
@@ -412,7 +412,7 @@ func TestAroundMedian(t *testing.T) {
 // The geometric median of the corners of a square is the square's centre. For three points on a
 // line, it is the middle point.
 func TestGeometricMedianByHand(t *testing.T) {
-	r := GeometricMedian{Smoothing: 1e-9, Iterations: 10000}
+	r := geometricMedian{Smoothing: 1e-9, Iterations: 10000}
 	if got := combineBy(t, r, [][]int32{{0, 0}, {8, 0}, {0, 8}, {8, 8}}, nil, nil); !closeTo(got,
 		[]float64{4, 4}, 1e-9) {
 		t.Errorf("square: %v, want its middle", got)
@@ -431,7 +431,7 @@ func TestGeometricMedianByHand(t *testing.T) {
 // updates are ignored or if the trusted update is zero.
 func TestFLTrustWithNobodyToTrust(t *testing.T) {
 	for _, trusted := range [][]int32{{1, 1}, {0, 0}} {
-		if got := combineBy(t, FLTrust{}, [][]int32{{-1, -1}, {0, 0}, {-5, 2}}, trusted,
+		if got := combineBy(t, flTrust{}, [][]int32{{-1, -1}, {0, 0}, {-5, 2}}, trusted,
 			nil); !slices.Equal(got, []float64{0, 0}) {
 			t.Errorf("%v: %v, want zeros", trusted, got)
 		}
@@ -479,25 +479,25 @@ func TestRulesRefuseImpossibleNumbers(t *testing.T) {
 	}{
 		{CoordinateMedian{4}, 8,
 			"median with f = 4 needs 9 updates but gets only 8; set f to at most 3, or use 9 updates"},
-		{TrimmedMean{4}, 8, "trimmed-mean with f = 4 needs 9 updates"},
-		{Krum{4}, 10, "krum with f = 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
+		{trimmedMean{4}, 8, "trimmed-mean with f = 4 needs 9 updates"},
+		{krum{4}, 10, "krum with f = 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
 			"11 updates"},
-		{Krum{1}, 4, "krum with f = 1 needs 5 updates but gets only 4, which is too few for any f"},
-		{MultiKrum{F: 4}, 10, "multi-krum with f = 4 needs 11 updates"},
-		{MultiKrum{F: 4, Select: 17}, 20, "multi-krum: select is 17; expected at most 16 with " +
+		{krum{1}, 4, "krum with f = 1 needs 5 updates but gets only 4, which is too few for any f"},
+		{multiKrum{F: 4}, 10, "multi-krum with f = 4 needs 11 updates"},
+		{multiKrum{F: 4, Select: 17}, 20, "multi-krum: select is 17; expected at most 16 with " +
 			"20 updates"},
-		{Bulyan{4}, 18,
+		{bulyan{4}, 18,
 			"bulyan with f = 4 needs 19 updates but gets only 18; set f to at most 3, or use " +
 				"19 updates"},
-		{GeometricMedian{F: 10}, 20, "geometric-median with f = 10 needs 21 updates"},
-		{CentredClipping{F: 10}, 20, "centred-clipping with f = 10 needs 21 updates"},
-		{NormBound{F: 10}, 20, "norm-bound with f = 10 needs 21 updates"},
+		{geometricMedian{F: 10}, 20, "geometric-median with f = 10 needs 21 updates"},
+		{centredClipping{F: 10}, 20, "centred-clipping with f = 10 needs 21 updates"},
+		{normBound{F: 10}, 20, "norm-bound with f = 10 needs 21 updates"},
 		{Bucketing{CoordinateMedian{4}, 4, 3}, 20,
 			"bucket is 3, which is too large for f = 4 and 20 updates; expected " +
 				"at most 2"},
 		{Bucketing{CoordinateMedian{}, 0, 30}, 20,
 			"bucket is 30, which is too large for 20 updates; expected at most 19"},
-		{Bucketing{Krum{4}, 4, 2}, 20,
+		{Bucketing{krum{4}, 4, 2}, 20,
 			"20 updates in buckets of 2: krum with f = 4 needs 11 updates but gets only 10; set f to " +
 				"at most 3"},
 	} {
@@ -519,16 +519,16 @@ func TestRobustSettings(t *testing.T) {
 		{RobustSettings{Rule: "mean"}, nil},
 		{RobustSettings{Rule: "median"}, CoordinateMedian{}},
 		{RobustSettings{Rule: "median", F: 3, Bucket: 1}, CoordinateMedian{3}},
-		{RobustSettings{Rule: "trimmed-mean", F: 2, Bucket: 3}, Bucketing{TrimmedMean{2}, 2, 3}},
-		{RobustSettings{Rule: "krum", F: 2}, Krum{2}},
-		{RobustSettings{Rule: "multi-krum", F: 2, Select: 5}, MultiKrum{2, 5}},
-		{RobustSettings{Rule: "bulyan", F: 2}, Bulyan{2}},
+		{RobustSettings{Rule: "trimmed-mean", F: 2, Bucket: 3}, Bucketing{trimmedMean{2}, 2, 3}},
+		{RobustSettings{Rule: "krum", F: 2}, krum{2}},
+		{RobustSettings{Rule: "multi-krum", F: 2, Select: 5}, multiKrum{2, 5}},
+		{RobustSettings{Rule: "bulyan", F: 2}, bulyan{2}},
 		// in grid units, with a step size of 1/2
-		{RobustSettings{Rule: "geometric-median"}, GeometricMedian{0, 2e-6, 0}},
-		{RobustSettings{Rule: "geometric-median", Smoothing: 1, Iterations: 3}, GeometricMedian{0, 2, 3}},
-		{RobustSettings{Rule: "centred-clipping", Radius: 5}, CentredClipping{0, 10, 0}},
-		{RobustSettings{Rule: "norm-bound", Norm: 5, F: 1}, NormBound{1, 10}},
-		{RobustSettings{Rule: "fltrust", Root: 50}, FLTrust{}},
+		{RobustSettings{Rule: "geometric-median"}, geometricMedian{0, 2e-6, 0}},
+		{RobustSettings{Rule: "geometric-median", Smoothing: 1, Iterations: 3}, geometricMedian{0, 2, 3}},
+		{RobustSettings{Rule: "centred-clipping", Radius: 5}, centredClipping{0, 10, 0}},
+		{RobustSettings{Rule: "norm-bound", Norm: 5, F: 1}, normBound{1, 10}},
+		{RobustSettings{Rule: "fltrust", Root: 50}, flTrust{}},
 	} {
 		if got, err := c.s.rule(.5); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%+v: %#v, %v, want %#v", c.s, got, err, c.want)
@@ -580,7 +580,7 @@ func nodesOfThree(t *testing.T, a *Algorithm) Counted {
 // so the second round gives 20+(-20+30+30)/3.
 func TestRuleKeepsStateBetweenRounds(t *testing.T) {
 	a := line(t, Settings{Compression: Compression{Range: 4}})
-	a.Rule = CentredClipping{Radius: 30}
+	a.Rule = centredClipping{Radius: 30}
 	state, global := a.FirstState(), make([]float32, 2)
 	if len(state) != 1 || len(state[0]) != 2 {
 		t.Fatalf("first state %v, want a vector of the rule's", state)

@@ -18,8 +18,8 @@ type stateMirror interface {
 	mirroredVector() (vector int, factor float64)
 }
 
-func (Scaffold) mirroredVector() (int, float64) { return 1, 1 }
-func (f FedDyn) mirroredVector() (int, float64) { return 0, -f.Alpha }
+func (scaffold) mirroredVector() (int, float64) { return 1, 1 }
+func (f fedDyn) mirroredVector() (int, float64) { return 0, -f.Alpha }
 
 // prepareVector prepares the update's i-th vector for the adaptive codec. If updates are clipped,
 // it scales the vector down to the clip norm, less a margin for rounding error. It then records in

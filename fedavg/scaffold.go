@@ -6,7 +6,7 @@ import (
 	"choir.example/internal/kernel"
 )
 
-// Scaffold is a strategy that keeps nodes with non-IID data from drifting apart (Karimireddy et al.
+// scaffold is a strategy that keeps nodes with non-IID data from drifting apart (Karimireddy et al.
 // 2020, "SCAFFOLD: Stochastic Controlled Averaging for Federated Learning", Algorithm 1 with option
 // II). It corrects each local step by the difference between two gradient estimates, called control
 // variates: the server's c and the node's c_i.
@@ -22,15 +22,15 @@ import (
 // The paper divides by K·η, the number of steps times the learning rate. Scaffold divides by the
 // total length of the steps instead (model.TrainConfig.Travel). This keeps c_i equal to the mean
 // gradient even with momentum or a learning rate schedule.
-type Scaffold struct{ FedAvg }
+type scaffold struct{ FedAvg }
 
 // Needs implements Strategy.
-func (s Scaffold) Needs() Needs {
+func (s scaffold) Needs() Needs {
 	return Needs{Uniform: s.Uniform, Vectors: 1, Memory: 1, State: 1, Shared: 1}
 }
 
 // Local implements Strategy.
-func (s Scaffold) Local(l *Local) error {
+func (s scaffold) Local(l *Local) error {
 	ci, c, change := l.Memory[0], l.Shared[0], l.Vectors[0]
 	// Correct each gradient by subtracting the node's control variate c_i and adding the server's
 	// control variate c.
@@ -62,7 +62,7 @@ func (s Scaffold) Local(l *Local) error {
 }
 
 // Server implements Strategy.
-func (s Scaffold) Server(r *Round) error {
+func (s scaffold) Server(r *Round) error {
 	c, share := r.State[0], r.Share()
 	// Add the mean change of the nodes' control variates to the server's control variate, scaled by
 	// the fraction of nodes that participated.
@@ -75,6 +75,6 @@ func (s Scaffold) Server(r *Round) error {
 // Check rejects optimisers whose steps are not a sum of gradients. It also rejects clipping of
 // updates, because the server's control variate would then no longer be the mean of the nodes'
 // control variates.
-func (Scaffold) Check(a *Algorithm) error {
+func (scaffold) Check(a *Algorithm) error {
 	return cmp.Or(a.checkLocalOptimiser(0), a.checkUnclipped("scaffold"))
 }

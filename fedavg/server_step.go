@@ -35,8 +35,8 @@ func (a *Algorithm) serverStep(
 // would inherit the marker, even if it overrides the Server method.
 func (a *Algorithm) stepsInBlocks() bool {
 	switch a.Strategy.(type) {
-	case FedAvg, FedSGD, FedProx, FedPer, Scaffold, FedNova, FedAvgM, FedAdagrad, FedAdam, FedYogi,
-		FedDyn, QFedAvg:
+	case FedAvg, FedSGD, FedProx, fedPer, scaffold, fedNova, fedAvgM, fedAdagrad, fedAdam, fedYogi,
+		fedDyn, qFedAvg:
 		return a.Rule == nil
 	}
 	return false

@@ -44,8 +44,8 @@ func TestStepInBlocks(t *testing.T) {
 	for _, name := range Strategies() {
 		s, err := StrategySettings{Name: name}.Strategy()
 		if err != nil {
-			s = map[string]Strategy{"q-fedavg": QFedAvg{1}, "fedprox": FedProx{FedAvg{Rate: 1}, .1},
-				"fedper": FedPer{FedAvg: FedAvg{Rate: 1}}}[name]
+			s = map[string]Strategy{"q-fedavg": qFedAvg{1}, "fedprox": FedProx{FedAvg{Rate: 1}, .1},
+				"fedper": fedPer{FedAvg: FedAvg{Rate: 1}}}[name]
 		}
 		a := wide(t, s)
 		if !a.stepsInBlocks() {
@@ -81,7 +81,7 @@ func TestStepInBlocks(t *testing.T) {
 // only one additional copy of the model.
 func TestSpendingClient(t *testing.T) {
 	for _, a := range []*Algorithm{wide(t, FedAvg{Rate: 1}), ratings(t, FedAvg{Rate: 1}),
-		ratings(t, Scaffold{FedAvg{Rate: 1}})} {
+		ratings(t, scaffold{FedAvg{Rate: 1}})} {
 		used, err := NewClient(a)
 		must(t, err)
 		for row, spend := range []bool{true, false, true, true} {

@@ -88,7 +88,7 @@ func (s LocalSettings) WithDefaults() LocalSettings {
 // nothing if s sets a learning rate or a different optimiser. It also leaves the optimiser unset if
 // the strategy needs plain SGD on the nodes.
 func (s LocalSettings) WithDefaultsFor(a model.Architecture, strategy string) LocalSettings {
-	kind, rate := a.UsualOptimiser()
+	kind, rate := a.DefaultOptimiser()
 	plain := slices.Contains([]string{"fedsgd", "fednova", "scaffold"}, strategy)
 	if s.LearningRate == 0 && (s.Optimiser.Kind == kind || s.Optimiser.Kind == "" && !plain) {
 		s.Optimiser.Kind, s.LearningRate = kind, rate

@@ -135,15 +135,15 @@ func TestDefaultsOfParameters(t *testing.T) {
 		{StrategySettings{}, FedAvg{Rate: 1}},
 		{StrategySettings{Name: "fedprox", Mu: .1, ServerRate: .5, Uniform: true},
 			FedProx{FedAvg{.5, true}, .1}},
-		{StrategySettings{Name: "fednova"}, FedNova{FedAvg{Rate: 1}, 0}},
-		{StrategySettings{Name: "fedavgm"}, FedAvgM{FedAvg{Rate: 1}, .9}},
-		{StrategySettings{Name: "fedadagrad"}, FedAdagrad{FedOpt{Rate: .1, Tau: .001}}},
-		{StrategySettings{Name: "fedadam"}, FedAdam{FedOpt{Rate: .01, Beta1: .9, Tau: .001}, .99}},
+		{StrategySettings{Name: "fednova"}, fedNova{FedAvg{Rate: 1}, 0}},
+		{StrategySettings{Name: "fedavgm"}, fedAvgM{FedAvg{Rate: 1}, .9}},
+		{StrategySettings{Name: "fedadagrad"}, fedAdagrad{FedOpt{Rate: .1, Tau: .001}}},
+		{StrategySettings{Name: "fedadam"}, fedAdam{FedOpt{Rate: .01, Beta1: .9, Tau: .001}, .99}},
 		{StrategySettings{Name: "fedyogi", Tau: .1, Beta1: .5, Beta2: .6},
-			FedYogi{FedOpt{Rate: .01, Beta1: .5, Tau: .1}, .6}},
-		{StrategySettings{Name: "feddyn"}, FedDyn{.01}},
-		{StrategySettings{Name: "feddf", DistilEpochs: 7}, FedDF{FedAvg{Rate: 1}, 7, .001}},
-		{StrategySettings{Name: "fedper", PersonalLast: 2}, FedPer{FedAvg{Rate: 1}, nil, 2}},
+			fedYogi{FedOpt{Rate: .01, Beta1: .5, Tau: .1}, .6}},
+		{StrategySettings{Name: "feddyn"}, fedDyn{.01}},
+		{StrategySettings{Name: "feddf", DistilEpochs: 7}, fedDF{FedAvg{Rate: 1}, 7, .001}},
+		{StrategySettings{Name: "fedper", PersonalLast: 2}, fedPer{FedAvg{Rate: 1}, nil, 2}},
 	} {
 		if got, err := c.s.Strategy(); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%+v: %+v, %v, want %+v", c.s, got, err, c.want)
@@ -207,7 +207,7 @@ func TestStrategiesAreDocumented(t *testing.T) {
 // These strategies reject clipping in their own Check method, so that a user-defined strategy that
 // embeds one of them inherits the check.
 func TestStrategiesRefuseClippingByThemselves(t *testing.T) {
-	for _, s := range []checker{Scaffold{}, FedNova{}, FedDyn{}} {
+	for _, s := range []checker{scaffold{}, fedNova{}, fedDyn{}} {
 		if err := s.Check(&Algorithm{Clip: 1}); err == nil || s.Check(&Algorithm{}) != nil {
 			t.Errorf("%T: %v", s, err)
 		}

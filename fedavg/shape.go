@@ -182,12 +182,6 @@ func outOfRangeError(q, limit int32) string {
 	return fmt.Sprintf("%d is outside ±%d", q, limit)
 }
 
-// CheckEvaluation returns an error if a node's evaluation result is impossible, or covers more than
-// maxN examples. If the number of classes is above 1, the result must contain no score histograms.
-func CheckEvaluation(e *model.Evaluation, maxN int64, classes int) error {
-	return task.ForClasses(classes).Check(e, maxN)
-}
-
 // maxSums is the maximum number of task-specific metric sums in one evaluation
 // (model.Evaluation.Sums).
 const maxSums = 1 << 13

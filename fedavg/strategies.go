@@ -90,34 +90,34 @@ var strategies = map[string]struct {
 	"fedprox": {paramDefaults{"server_rate": 1, "uniform": optional, "mu": required},
 		func(s StrategySettings) Strategy { return FedProx{s.fedavg(), s.Mu} }},
 	"scaffold": {paramDefaults{"server_rate": 1, "uniform": optional},
-		func(s StrategySettings) Strategy { return Scaffold{s.fedavg()} }},
+		func(s StrategySettings) Strategy { return scaffold{s.fedavg()} }},
 	"fednova": {paramDefaults{"server_rate": 1, "uniform": optional, "mu": optional},
-		func(s StrategySettings) Strategy { return FedNova{s.fedavg(), s.Mu} }},
+		func(s StrategySettings) Strategy { return fedNova{s.fedavg(), s.Mu} }},
 	"fedavgm": {paramDefaults{"server_rate": 1, "uniform": optional, "momentum": .9},
-		func(s StrategySettings) Strategy { return FedAvgM{s.fedavg(), s.Momentum} }},
+		func(s StrategySettings) Strategy { return fedAvgM{s.fedavg(), s.Momentum} }},
 	"fedadagrad": {adaptiveParams(.1, optional),
-		func(s StrategySettings) Strategy { return FedAdagrad{s.fedopt()} }},
+		func(s StrategySettings) Strategy { return fedAdagrad{s.fedopt()} }},
 	"fedadam": {adaptiveParams(.01, .99),
-		func(s StrategySettings) Strategy { return FedAdam{s.fedopt(), s.Beta2} }},
+		func(s StrategySettings) Strategy { return fedAdam{s.fedopt(), s.Beta2} }},
 	"fedyogi": {adaptiveParams(.01, .99),
-		func(s StrategySettings) Strategy { return FedYogi{s.fedopt(), s.Beta2} }},
+		func(s StrategySettings) Strategy { return fedYogi{s.fedopt(), s.Beta2} }},
 	"feddyn": {paramDefaults{"alpha": .01},
-		func(s StrategySettings) Strategy { return FedDyn{s.Alpha} }},
+		func(s StrategySettings) Strategy { return fedDyn{s.Alpha} }},
 	"q-fedavg": {paramDefaults{"q": required},
-		func(s StrategySettings) Strategy { return QFedAvg{s.Q} }},
+		func(s StrategySettings) Strategy { return qFedAvg{s.Q} }},
 	"fedper": {paramDefaults{"server_rate": 1, "uniform": optional, "personal": optional,
 		"personal_last": optional}, func(s StrategySettings) Strategy {
-		return FedPer{s.fedavg(), s.Personal, s.PersonalLast}
+		return fedPer{s.fedavg(), s.Personal, s.PersonalLast}
 	}},
 	"fedbuff": {paramDefaults{"server_rate": 1, "buffer": 10},
 		func(s StrategySettings) Strategy { return FedBuff{s.ServerRate, s.Buffer} }},
 	"fedasync": {paramDefaults{"mixing": .6, "mu": optional, "staleness": optional},
 		func(s StrategySettings) Strategy {
-			return FedAsync{s.Mixing, s.Mu, s.Staleness}
+			return fedAsync{s.Mixing, s.Mu, s.Staleness}
 		}},
 	"feddf": {paramDefaults{"uniform": optional, "distil_epochs": 5, "distil_rate": .001},
 		func(s StrategySettings) Strategy {
-			return FedDF{FedAvg{1, s.Uniform}, s.DistilEpochs, s.DistilRate}
+			return fedDF{FedAvg{1, s.Uniform}, s.DistilEpochs, s.DistilRate}
 		}},
 }
 

@@ -390,12 +390,12 @@ func TestExtremeParametersGiveSimplerStrategies(t *testing.T) {
 		tolerance float64
 	}{
 		{"FedProx without its term", threeNodes, 3, FedProx{plain, 0}, plain, 0},
-		{"FedAvgM without momentum", threeNodes, 3, FedAvgM{plain, 0}, plain, 0},
-		{"FedNova with equal steps", even, 3, FedNova{plain, 0}, plain, 1e-6},
-		{"FedNova with equal steps and FedProx's term", even, 3, FedNova{plain, .5}, FedProx{plain, .5},
+		{"FedAvgM without momentum", threeNodes, 3, fedAvgM{plain, 0}, plain, 0},
+		{"FedNova with equal steps", even, 3, fedNova{plain, 0}, plain, 1e-6},
+		{"FedNova with equal steps and FedProx's term", even, 3, fedNova{plain, .5}, FedProx{plain, .5},
 			1e-6},
-		{"SCAFFOLD's first round", threeNodes, 1, Scaffold{plain}, plain, 0},
-		{"q-FedAvg without fairness", threeNodes, 3, QFedAvg{0}, FedAvg{1, true}, 1e-7},
+		{"SCAFFOLD's first round", threeNodes, 1, scaffold{plain}, plain, 0},
+		{"q-FedAvg without fairness", threeNodes, 3, qFedAvg{0}, FedAvg{1, true}, 1e-7},
 	} {
 		got, want := train(c.lines, c.got, c.rounds), train(c.lines, c.want, c.rounds)
 		for j := range got {
@@ -456,7 +456,7 @@ func (meanRule) Combine(c *Combination) error {
 // produced, so the next update is the same as if the lost one had never been computed. The memory
 // that was passed in is not modified.
 func TestMemoryIsDroppedWithItsUpdate(t *testing.T) {
-	for _, s := range []Strategy{Scaffold{FedAvg{Rate: 1}}, FedDyn{.3}} {
+	for _, s := range []Strategy{scaffold{FedAvg{Rate: 1}}, fedDyn{.3}} {
 		a := line(t, Settings{Local: LocalSettings{Epochs: 3}})
 		a.Strategy = s
 		c, err := NewClient(a)
@@ -518,7 +518,7 @@ func TestSaturatedCoordinatesAreCounted(t *testing.T) {
 // node's c_i and g are unchanged and the node sends no change, however large the server's c is. The
 // four embedding rows are the first parameters of the model.
 func TestUnreadRowsStay(t *testing.T) {
-	for _, s := range []Strategy{Scaffold{FedAvg{Rate: 1}}, FedDyn{.3}} {
+	for _, s := range []Strategy{scaffold{FedAvg{Rate: 1}}, fedDyn{.3}} {
 		a := ratings(t, s)
 		n := a.Network
 		c, err := NewClient(a)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"choir.example/internal/encoding/codec"
+	"choir.example/internal/eval"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
@@ -41,8 +42,8 @@ func twoNodes() (a, b *Update, shape Shape) {
 // histograms returns an evaluation with all logits in bin 512.
 func histograms(positives, negatives int64) model.Evaluation {
 	e := model.Evaluation{
-		Examples: positives + negatives, Positives: make([]int64, model.Bins),
-		Negatives: make([]int64, model.Bins),
+		Examples: positives + negatives, Positives: make([]int64, eval.Bins),
+		Negatives: make([]int64, eval.Bins),
 	}
 	e.Positives[512], e.Negatives[512] = positives, negatives
 	return e
@@ -94,7 +95,7 @@ func TestOneClassKeepsBothHistograms(t *testing.T) {
 		}
 	}
 	e := sum.Evaluations[0]
-	if len(e.Positives) != model.Bins || len(e.Negatives) != model.Bins || e.Positives[512] != 8 {
+	if len(e.Positives) != eval.Bins || len(e.Negatives) != eval.Bins || e.Positives[512] != 8 {
 		t.Fatalf("histograms of %d and %d bins", len(e.Positives), len(e.Negatives))
 	}
 	if got := e.AUCMillionths(); got != 500_000 {
@@ -288,7 +289,7 @@ func TestExtremesOfTheGrid(t *testing.T) {
 	shape := Shape{Vectors: []int{2}, Scalars: 2, Evaluations: 1, WeightCap: MaxWeight}
 	e := model.Evaluation{
 		Examples: MaxExamples, Correct: MaxExamples, Loss: MaxExamples << 26,
-		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins),
+		Positives: make([]int64, eval.Bins), Negatives: make([]int64, eval.Bins),
 	}
 	e.Negatives[0] = MaxExamples
 	u := &Update{
@@ -368,7 +369,7 @@ func TestFoldRefusesAnotherShapeAndChangesNothing(t *testing.T) {
 			u.Evaluations = []model.Evaluation{{Examples: 1, Positives: []int64{1}, Negatives: []int64{0}}}
 		}, "the counts of evaluation 0 do not match"},
 		{"one histogram", func(u *Update) {
-			u.Evaluations = []model.Evaluation{{Examples: 1, Positives: make([]int64, model.Bins)}}
+			u.Evaluations = []model.Evaluation{{Examples: 1, Positives: make([]int64, eval.Bins)}}
 		}, "the counts of evaluation 0 do not match"},
 	} {
 		sum := NewSum(shape)

@@ -1,21 +1,21 @@
 package fedavg
 
-// TrimmedMean drops the F smallest and the F largest values of each coordinate, and takes the mean
+// trimmedMean drops the F smallest and the F largest values of each coordinate, and takes the mean
 // of the rest (Yin et al. 2018, Algorithm 1, option II, with β = F/n). Weights are ignored.
-type TrimmedMean struct {
+type trimmedMean struct {
 	F int // number of Byzantine nodes to tolerate; less than half of all nodes
 }
 
 // Check implements Rule.
-func (r TrimmedMean) Check(updates int) error {
+func (r trimmedMean) Check(updates int) error {
 	return checkMinUpdates("trimmed-mean", r.F, updates, majority)
 }
 
 // Needs implements Rule.
-func (TrimmedMean) Needs() RuleNeeds { return RuleNeeds{} }
+func (trimmedMean) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
-func (r TrimmedMean) Combine(c *Combination) error {
+func (r trimmedMean) Combine(c *Combination) error {
 	meanOfRanks(c.Vectors, r.F, len(c.Vectors)-r.F, c.Out)
 	return nil
 }

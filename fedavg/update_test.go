@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -16,7 +17,7 @@ import (
 func examples(n int64) model.Evaluation {
 	e := model.Evaluation{
 		Examples: n, Correct: n / 2, Loss: 3 * n,
-		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins),
+		Positives: make([]int64, eval.Bins), Negatives: make([]int64, eval.Bins),
 	}
 	e.Positives[700], e.Negatives[300] = n/2, n-n/2
 	return e
@@ -369,14 +370,14 @@ func randomUpdate(rng *rand.Rand, s Shape) *Update {
 	for range s.Evaluations {
 		var e model.Evaluation
 		if rng.IntN(3) > 0 {
-			e.Positives, e.Negatives = make([]int64, model.Bins), make([]int64, model.Bins)
+			e.Positives, e.Negatives = make([]int64, eval.Bins), make([]int64, eval.Bins)
 			e.Examples = 1 + rng.Int64N(20)
 			classes := rng.IntN(3)
 			for range e.Examples {
 				if classes == 0 || classes == 1 && rng.IntN(2) == 0 {
-					e.Positives[rng.IntN(model.Bins)]++
+					e.Positives[rng.IntN(eval.Bins)]++
 				} else {
-					e.Negatives[rng.IntN(model.Bins)]++
+					e.Negatives[rng.IntN(eval.Bins)]++
 				}
 			}
 			e.Correct, e.Loss = rng.Int64N(e.Examples+1), rng.Int64N(e.Examples<<26+1)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/eval"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
@@ -54,7 +55,7 @@ func drawnPayload(r *rand.Rand, length int, limit int32) *Payload {
 		p.Vectors = append(p.Vectors, v)
 	}
 	p.Evaluations = []model.Evaluation{{Examples: 9, Correct: 7, Loss: 5,
-		Positives: counts(model.Bins), Negatives: counts(model.Bins), Sums: counts(30)}}
+		Positives: counts(eval.Bins), Negatives: counts(eval.Bins), Sums: counts(30)}}
 	return p
 }
 

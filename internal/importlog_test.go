@@ -30,7 +30,7 @@ func TestUsualGap(t *testing.T) {
 		for _, day := range c.days {
 			r.Arrive(onDay(day))
 		}
-		if got := r.UsualGap(); got != time.Duration(c.want)*24*time.Hour {
+		if got := r.TypicalGap(); got != time.Duration(c.want)*24*time.Hour {
 			t.Errorf("%s: %v, want %d days", c.name, got, c.want)
 		}
 	}

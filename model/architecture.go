@@ -55,10 +55,10 @@ type Architecture struct {
 // sequence columns. Its layers are derived from the schema passed to Architecture.For.
 const WideDeepName = catalogue.WideDeep
 
-// UsualOptimiser returns the recommended optimiser and learning rate for the architecture. It
+// DefaultOptimiser returns the recommended optimiser and learning rate for the architecture. It
 // returns "" and 0 if any optimiser works. Text models need Adam: they average many embeddings, so
 // each embedding's gradient is too small for plain SGD.
-func (a Architecture) UsualOptimiser() (kind string, rate float64) {
+func (a Architecture) DefaultOptimiser() (kind string, rate float64) {
 	if a.Name == "text" || a.Name == "next-item" {
 		return "adam", .01
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/model/internal/nn"
 )
 
 // A language model learns a text in which the next character depends on the last two: the sequence
@@ -153,7 +155,7 @@ func TestIDsDrawnForEachEpoch(t *testing.T) {
 	}
 	cfg.Epochs = 4
 	_, err := trainer.Train(t.Context(), got, x, y, cfg)
-	if !errors.Is(err, ErrID) || !strings.Contains(fmt.Sprint(err),
+	if !errors.Is(err, nn.ErrID) || !strings.Contains(fmt.Sprint(err),
 		"epoch 4: example 1: value 0 is 4") || !slices.Equal(got, []float32{1, 1, 1, 1}) {
 		t.Errorf("%v, parameters %v", err, got)
 	}

@@ -14,13 +14,6 @@ import (
 // See [choir.example/internal/eval.Evaluation].
 type Evaluation = eval.Evaluation
 
-// Chance holds the metrics of a baseline classifier that uses only the class frequencies.
-// See [choir.example/internal/eval.Chance].
-type Chance = eval.Chance
-
-// Bins is the number of bins of a score histogram.
-const Bins = eval.Bins
-
 // scorer computes the logits of each row. Predictor implements it.
 type scorer interface {
 	Predict(x, logits []float32)
@@ -69,25 +62,12 @@ func ExactAUC(scores, y []float32) float64 {
 // Probability converts a logit to the probability of the positive class.
 func Probability(logit float32) float64 { return eval.Probability(logit) }
 
-// Correct reports whether an example's outputs predict its target class. With several logits, the
-// predicted class is the index of the largest, or of the first in a tie. A single logit predicts
-// class 1 if it is above 0, and class 0 otherwise; a NaN logit is never correct.
-func Correct(outputs []float32, target float32) bool { return eval.Correct(outputs, target) }
-
 // CrossEntropy returns the loss of an example's outputs in nats: the logistic loss for a single
 // logit, or the softmax loss for several. It returns NaN if an output is NaN, or if the largest of
 // several outputs is infinite.
 func CrossEntropy(outputs []float32, target float32) float64 {
 	return eval.CrossEntropy(outputs, target)
 }
-
-// Scores converts the outputs of a binary classifier to scores for AUC; a higher score favours the
-// second class. With one output per example, the score is that output. With two, it is the second
-// output minus the first. With more classes, Scores returns nil.
-func Scores(outputs []float32, classes int) []float32 { return eval.Scores(outputs, classes) }
-
-// ChanceOf returns the class-frequency baseline for the labels y. classes is 1 for a boolean label.
-func ChanceOf(y []float32, classes int) (c Chance) { return eval.ChanceOf(y, classes) }
 
 // Accuracy returns the fraction of examples, 0 to 1, that are classified correctly; see Correct.
 func Accuracy(outputs []float32, classes int, targets []float32) (float64, error) {
@@ -216,6 +196,3 @@ func NDCG(ranks []int, k int) (float64, error) {
 	}
 	return eval.NDCG(ranks, k), nil
 }
-
-// Bin returns the index of the score histogram bin for the logit z, which must not be NaN.
-func Bin(z float64) int { return eval.Bin(z) }

@@ -58,8 +58,6 @@ type DivergedError = nn.DivergedError
 // Sentinel errors from training, for use with errors.Is.
 var (
 	ErrEmpty    = flat.ErrEmpty
-	ErrTarget   = nn.ErrTarget
-	ErrID       = nn.ErrID // an id is outside its embedding table
 	ErrNaN      = flat.ErrNaN
 	ErrDiverged = nn.ErrDiverged
 )

@@ -67,7 +67,7 @@ func (n *Node) staleHistory(model string, schema *schemas.Schema) (stale *Alert)
 	}
 	log, now := table.ImportLog(), n.deps.Now()
 	// As for overdue imports, a table is assumed to be complete once it is 30 days late.
-	interval := log.UsualGap()
+	interval := log.TypicalGap()
 	if now.Sub(log.Arrived.Time()) >= interval+30*24*time.Hour {
 		interval = 0
 	}

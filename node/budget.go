@@ -31,7 +31,7 @@ type Budget struct {
 	policy     policy.Rules
 	restores   *restores.Tracker
 	// sendClaim asks the coordinators to record a budget transfer. It is nil if the Budget came
-	// from OpenBudget, because the node is then not running.
+	// from openBudget, because the node is then not running.
 	sendClaim budget.ClaimFunc
 }
 
@@ -57,10 +57,10 @@ type Claim struct {
 	From string `json:"from,omitempty"`
 }
 
-// OpenBudget opens the privacy ledger of a node that is not running. It attaches the ledger to the
+// openBudget opens the privacy ledger of a node that is not running. It attaches the ledger to the
 // given tables, so that backups and restores include it. A node that is created with [New] does
 // this automatically.
-func OpenBudget(
+func openBudget(
 	cfg Config, dataKey *seal.Box, tables *store.Tables, now func() time.Time,
 ) (*Budget, error) {
 	box := dataKey.Sub("identity")

@@ -297,8 +297,8 @@ type Deps struct {
 
 	// The next fields are for experiments, whose nodes have no data of their own and may use custom
 	// algorithms. Leave them nil in production.
-	Lab    Simulation
-	Chance protect.Chance // source of randomness for private jobs
+	Simulation Simulation
+	Chance     protect.Chance // source of randomness for private jobs
 	// Algorithm builds the training algorithm in place of the one that the job specifies. It must
 	// be safe for concurrent use.
 	Algorithm jobspec.Builder

@@ -50,8 +50,8 @@ func (n *Node) dataRoutes() *dataRoutes {
 		}}
 }
 
-// Order is a request to import a file. Its fields are those of store.Source.
-type Order struct {
+// order is a request to import a file. Its fields are those of store.Source.
+type order struct {
 	Name string `json:"name"` // name of the file
 	// LabelsName is the name of the label file that accompanies images in IDX (MNIST) format.
 	LabelsName string `json:"labels_name,omitempty"`
@@ -85,7 +85,7 @@ type Order struct {
 	Unrelated bool `json:"unrelated,omitempty"`
 }
 
-func (o Order) source() store.Source {
+func (o order) source() store.Source {
 	return store.Source{Name: o.Name, Labels: o.LabelsName, Part: o.Part, Shares: o.Shares,
 		Format: o.Format, Unrelated: o.Unrelated,
 		CSV: o.CSV, Positive: o.Positive, Size: o.Size,
@@ -238,7 +238,7 @@ func (d *dataRoutes) handleRepair(r *http.Request) (any, error) {
 	all, err := d.tables.Repair(r.Context(), tableOf(r), dryRun)
 	for _, one := range all {
 		if !dryRun && !one.Sound() && one.Failed == "" {
-			d.log.Warn("table repaired", "table", one.Table, "lost", one.Lost, "mended", one.Mended)
+			d.log.Warn("table repaired", "table", one.Table, "lost", one.Lost, "mended", one.Repaired)
 		}
 	}
 	return all, err
@@ -267,7 +267,7 @@ func decodeOrder(r *http.Request, what any) (file io.Reader, drain func(), err e
 }
 
 func (d *dataRoutes) handleImport(r *http.Request) (any, error) {
-	var o Order
+	var o order
 	file, drain, err := decodeOrder(r, &o)
 	defer drain()
 	if err != nil {
@@ -306,7 +306,7 @@ func (d *dataRoutes) handleRefusal(r *http.Request) (any, error) {
 }
 
 func (d *dataRoutes) handleDryRun(r *http.Request) (any, error) {
-	var o Order
+	var o order
 	file, drain, err := decodeOrder(r, &o)
 	defer drain()
 	if err != nil {

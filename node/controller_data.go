@@ -163,14 +163,14 @@ func (c *Controller) DryRun(
 	return c.transfer(ctx, "dry-run", o, io.MultiReader(bytes.NewReader(first), file))
 }
 
-func orderOf(src store.Source) Order {
-	return Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part, Shares: src.Shares,
+func orderOf(src store.Source) order {
+	return order{Name: src.Name, LabelsName: src.Labels, Part: src.Part, Shares: src.Shares,
 		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size,
 		Unrelated: src.Unrelated, System: src.System, Exports: src.Exports, Replace: src.Replace}
 }
 
 func (c *Controller) transfer(
-	ctx context.Context, command string, o Order, file io.Reader,
+	ctx context.Context, command string, o order, file io.Reader,
 ) (out store.Imported, err error) {
 	// A running node of version 6 would silently ignore these options. They therefore have their
 	// own URLs, which such a node rejects.

@@ -15,9 +15,9 @@ import (
 // possible, the file is lost. The node then disables the functions that depend on the file and
 // keeps the others running. docs/reference/files.md lists the cases.
 
-// Mended records the repair of a damaged or missing file.
-// See [choir.example/internal/sealedfile.Mended].
-type Mended = sealedfile.Mended
+// Repaired records the repair of a damaged or missing file.
+// See [choir.example/internal/sealedfile.Repaired].
+type Repaired = sealedfile.Repaired
 
 // damages returns an error for each kind of file damage that the node has not repaired. Each error
 // has a detailed text for the node owner and a public text for the coordinators. The public text

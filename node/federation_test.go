@@ -22,10 +22,12 @@ import (
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate"
+	"choir.example/simulate/federation"
+	"choir.example/simulate/partition"
 )
 
 // journal records what a node sent and received, across restarts.
@@ -59,11 +61,11 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 		t.Fatal(err)
 	}
 	var parts []datasets.Parts
-	for _, p := range simulate.Partition(rows[:1500], regions[:1500], 2, 0) {
+	for _, p := range partition.Rows(rows[:1500], regions[:1500], 2, 0) {
 		parts = append(parts, datasets.Split(schema, p, 0))
 	}
-	network := simulate.NewNetwork()
-	f, err := simulate.Start(testseed.Context(t), simulate.FederationConfig{
+	network := federation.NewNetwork()
+	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{
 		Dir: t.TempDir(), Cluster: "test", Coordinators: 1, Schema: schema, Parts: parts[:1],
 		Network: network, Log: slog.New(slog.DiscardHandler),
 	})
@@ -91,7 +93,7 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	first := make(chan error, 1)
 	go func() { first <- n.Run(stopped) }()
 
-	spec := simulate.PurchaseJob(schema, 2, 1, 0)
+	spec := federation.PurchaseJob(schema, 2, 1, 0)
 	spec.StudentRows, spec.StudentEpochs, spec.GateStudentPpm, spec.GateInt8Ppm, spec.DurationMs = 64,
 		1, 1e6, 1e6, 60_000
 	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
@@ -110,7 +112,7 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	deps.Observe = j.observer(func() {})
 	n = open(t, cfg, deps)
 	// New rows must not change the update that was already signed.
-	importRows(t, n.Store(), node.Train, schema, parts[1].Held)
+	importRows(t, n.Store(), store.Train, schema, parts[1].Held)
 	running, end := context.WithCancel(t.Context())
 	second := make(chan error, 1)
 	go func() { second <- n.Run(running) }()
@@ -159,7 +161,7 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 }
 
 // enrolByToken enrols with a real coordinator, and checks that the token works only once.
-func enrolByToken(t *testing.T, f *simulate.Federation, cfg node.Config, deps node.Deps) {
+func enrolByToken(t *testing.T, f *federation.Federation, cfg node.Config, deps node.Deps) {
 	t.Helper()
 	reply, err := f.Operator().CreateToken(t.Context(),
 		&choirv1.CreateTokenRequest{LifetimeMs: 60_000})
@@ -195,17 +197,17 @@ func open(t *testing.T, cfg node.Config, deps node.Deps) *node.Node {
 	return n
 }
 
-func fill(t *testing.T, s *node.Store, schema *schemas.Schema, p datasets.Parts) {
+func fill(t *testing.T, s *store.Store, schema *schemas.Schema, p datasets.Parts) {
 	t.Helper()
 	if err := s.SetSchema(schema); err != nil {
 		t.Fatal(err)
 	}
-	importRows(t, s, node.Train, schema, p.Train)
-	importRows(t, s, node.Validation, schema, p.Validation)
+	importRows(t, s, store.Train, schema, p.Train)
+	importRows(t, s, store.Validation, schema, p.Validation)
 }
 
 func importRows(
-	t *testing.T, s *node.Store, part node.Part, schema *schemas.Schema, rows []schemas.Row,
+	t *testing.T, s *store.Store, part store.Part, schema *schemas.Schema, rows []schemas.Row,
 ) {
 	t.Helper()
 	var file bytes.Buffer
@@ -228,11 +230,11 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 		t.Fatal(err)
 	}
 	var parts []datasets.Parts
-	for _, p := range simulate.Partition(rows[:6000], regions[:6000], 2, 0) {
+	for _, p := range partition.Rows(rows[:6000], regions[:6000], 2, 0) {
 		parts = append(parts, datasets.Split(schema, p, 0))
 	}
-	network := simulate.NewNetwork()
-	f, err := simulate.Start(testseed.Context(t), simulate.FederationConfig{
+	network := federation.NewNetwork()
+	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{
 		Dir: t.TempDir(), Cluster: "test", Coordinators: 1, Schema: schema, Parts: parts[:1],
 		Network: network, Log: slog.New(slog.DiscardHandler),
 	})
@@ -259,7 +261,7 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 	stop := running(t, n)
 	train := func(name string, rate float64) {
 		t.Helper()
-		spec := simulate.PurchaseJob(schema, 2, 4, 0)
+		spec := federation.PurchaseJob(schema, 2, 4, 0)
 		spec.Name, spec.StudentRows, spec.StudentEpochs, spec.DurationMs = name, 64, 1, 60_000
 		spec.GateStudentPpm, spec.GateInt8Ppm = 1e6, 1e6
 		settings, err := jobspec.Settings(spec)

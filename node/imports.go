@@ -20,7 +20,7 @@ type ImportEvent struct {
 func recentImports(tables []*store.Store) (all []ImportEvent) {
 	for _, table := range tables {
 		name, log, imports := table.Schema().Name, table.ImportLog(), table.List()
-		slices.SortStableFunc(imports, func(a, b Import) int { return a.Time.Compare(b.Time) })
+		slices.SortStableFunc(imports, func(a, b store.Import) int { return a.Time.Compare(b.Time) })
 		rejected := log.Refusal.At.Time().UTC()
 		for _, one := range imports[max(0, len(imports)-5):] {
 			all = append(all, ImportEvent{name, one.Time, one.File, one.Rows, ""})
@@ -48,7 +48,7 @@ func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 			Table:         table.Schema().Name,
 			ImportedMs:    r.Imported.Time().UnixMilli(),
 			ArrivedMs:     r.Arrived.Time().UnixMilli(),
-			UsualGapHours: uint32(r.UsualGap() / time.Hour),
+			UsualGapHours: uint32(r.TypicalGap() / time.Hour),
 			RefusedMs:     r.Refusal.At.Time().UnixMilli(),
 			Refusal:       string(r.Refusal.Kind),
 			StillRefused:  r.StillRefused(),

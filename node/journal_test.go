@@ -24,7 +24,7 @@ func TestFinishedRoundsAreNotDoneAgain(t *testing.T) {
 			// This entry is from a previous federation.
 			{Job: "old", Round: 9, Outcome: OutcomeCounted, Time: now.Add(-30 * 24 * time.Hour)},
 			{Job: "a", Round: 6, Attempt: 1, Outcome: OutcomeCounted, Time: now},
-			{Job: "b", Round: 1, Attempt: 2, Outcome: OutcomeRefused, Time: now},
+			{Job: "b", Round: 1, Attempt: 2, Outcome: outcomeRefused, Time: now},
 			{Job: "a", Round: 7, Attempt: 1, Outcome: OutcomeCounted, Time: now},
 			{Job: "a", Round: 8, Attempt: 1, Outcome: OutcomePending, Time: now},
 		}...)

@@ -15,7 +15,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/secagg"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
@@ -24,7 +26,6 @@ import (
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/training"
 	"choir.example/node/store"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -232,7 +233,7 @@ func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 			want   string
 		}{
 			{Policy{Updates: "masked"}, fedavg.Privacy{}, "requires updates: masked"},
-			{Policy{HideAmong: 2}, fedavg.Privacy{Updates: "masked", Colluders: fedavg.NoColluders},
+			{Policy{HideAmong: 2}, fedavg.Privacy{Updates: "masked", Colluders: mechanism.NoColluders},
 				"requires colluders: 1, but the job has 0"},
 			{Policy{HideAmong: 3}, fedavg.Privacy{Updates: "masked"},
 				"requires hide_among: 3, but the job has 2"},
@@ -315,7 +316,7 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 		"fixed groups": func(c *puppet, t *choirv1.Task) {
 			fedtest.WithSettings(func(s *fedavg.Settings) {
 				*s = fedavg.Settings{Architecture: model.Architecture{Name: "trees", Trees: 4, Depth: 2},
-					Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}}
+					Privacy: fedavg.Privacy{Updates: mechanism.Masked}}
 			})(t)
 			t.Kind, t.Model = choirv1.RoundKind_ROUND_KIND_STATISTICS, nil
 			t.Statistics = []byte{byte(t.Key.Round)} // so that only the fixed group links the rounds
@@ -524,7 +525,7 @@ func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 		fedtest.WithSettings(func(s *fedavg.Settings) {
 			s.Local, s.Compression = fedavg.LocalSettings{LearningRate: 1}, fedavg.Compression{}
 			s.Privacy = fedtest.Must(protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 8, Clip: .1,
-				SampleRate: .5, Steps: 1, Updates: fedavg.UpdatesMasked}, 1))
+				SampleRate: .5, Steps: 1, Updates: mechanism.Masked}, 1))
 		})(task)
 		for _, m := range all {
 			storetest.Import(t, m.Store(), store.Train, nodetest.CSV(400))
@@ -681,7 +682,7 @@ func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 				s.canaries = []*choirv1.ReleaseRef{{Model: "toy", Version: 2}}
 				s.offer(t, n, 2)
 				task := &choirv1.Task{Job: fedtest.ToyJob(t)}
-				fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(task)
+				fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = mechanism.Masked })(task)
 				n.worker.Decline(t.Context(), training.NewTask(task),
 					fmt.Errorf("%w", map[int]error{0: os.ErrInvalid, 200: model.ErrDiverged}[rows]))
 				polls = append(polls, n.pollRequest(nil))

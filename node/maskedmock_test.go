@@ -17,8 +17,10 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/secagg"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -26,7 +28,6 @@ import (
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/credentials"
@@ -268,7 +269,7 @@ func (c *puppet) task(round uint64, attempt uint32, seed uint64) *choirv1.Task {
 	t.Key.Round, t.Key.Attempt = round, attempt
 	t.Kind, t.Model = choirv1.RoundKind_ROUND_KIND_TRAIN, id[:]
 	t.Job.MinimumCohort = 3
-	fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(t)
+	fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = mechanism.Masked })(t)
 	return t
 }
 

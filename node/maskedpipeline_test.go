@@ -8,11 +8,11 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/secagg"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -134,8 +134,8 @@ func newNode(cfg Config, deps Deps) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, deps: deps, box: box.Sub("identity"), metrics: newMetrics()}
-	if deps.Lab != nil {
-		n.env = simulatedEnvironment(deps.Lab, cfg.Name)
+	if deps.Simulation != nil {
+		n.env = simulatedEnvironment(deps.Simulation, cfg.Name)
 	} else {
 		// Wrap n.deps.Now in a closure, because Node.open later replaces that field with a
 		// corrected clock.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/node/internal/restores"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -16,7 +17,7 @@ type RestoreReport = restores.Report
 // Restore is like store.Tables.Restore, but keeps an alert for what the backup lacks.
 func (b *Budget) Restore(
 	ctx context.Context, table string, file io.Reader, unlock seal.Unlock,
-) ([]Import, error) {
+) ([]store.Import, error) {
 	return b.restores.Restore(ctx, table, file, unlock)
 }
 

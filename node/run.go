@@ -6,10 +6,10 @@ import (
 	"sync"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/platform/sockets"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/transport"
-	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -123,7 +123,7 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 		}
 		reply := p.reply
 		n.dropEndedJobs(p.req, reply)
-		if err := n.worker.SettleStrategyState(reply.Ended); store.IsDiskFull(err) {
+		if err := n.worker.SettleStrategyState(reply.Ended); diskspace.IsFull(err) {
 			// A full disk is not fatal here. The coordinators will report the end of the attempt
 			// again, and the node then tries again to save the strategy's state.
 			n.deps.Log.Warn("could not save the strategy's state", "error", err)

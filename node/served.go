@@ -9,10 +9,10 @@ import (
 	"choir.example/node/internal/releases"
 )
 
-// SavedSchemas returns the schemas of the releases that a stopped node will serve when it starts.
+// savedSchemas returns the schemas of the releases that a stopped node will serve when it starts.
 // It reads the releases from the node's directory. While the node is stopped, use it as the source
 // of schemas for Tables.SetServed.
-func SavedSchemas(cfg Config) []*schemas.Schema {
+func savedSchemas(cfg Config) []*schemas.Schema {
 	if cfg.HTTP == "" && !cfg.InProcess {
 		return nil
 	}

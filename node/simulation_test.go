@@ -64,7 +64,7 @@ func TestSimulatedNodeTrainsInItsSlot(t *testing.T) {
 		simulation := &oneSlot{slot: Slot{X: []float32{0, 1, 1, 0, 1, 1}, Y: []float32{0, 1, 2}}}
 		var weight int64
 		n := p.node(t.TempDir(), func(_ *Config, d *Deps) {
-			d.Lab = simulation
+			d.Simulation = simulation
 			d.Observe.Sending = func(_ string, _ uint64, _ uint32, payload []byte) {
 				weight = fedtest.Must(fedavg.DecodePayload(payload)).Weight
 			}

@@ -92,8 +92,8 @@ type Status struct {
 	Models []inference.ModelInUse `json:"models"`
 	// Hours holds the training hours and their time zone. It is empty if the node trains all day.
 	Hours string `json:"hours,omitempty"`
-	// Mended lists the damaged files that the node has repaired in the last 30 days.
-	Mended []Mended `json:"mended,omitempty"`
+	// Repaired lists the damaged files that the node has repaired in the last 30 days.
+	Repaired []Repaired `json:"mended,omitempty"`
 	// TooLarge lists the releases that do not fit in the node's memory, and how much memory they
 	// need. The node serves a smaller variant of such a release, or does not serve it at all.
 	TooLarge []string `json:"too_large,omitempty"`
@@ -205,7 +205,7 @@ func (n *Node) Status() (*Status, error) {
 		s.Models, s.Serving = n.server.InUse(), n.releases.Servings()
 	}
 	s.URL = n.predictionURL()
-	s.Mended = sealedfile.Repairs(n.cfg.Dir)
+	s.Repaired = sealedfile.Repairs(n.cfg.Dir)
 	s.Jobs = jobContributions(s.Sent)
 	moves, _ := n.trainer.Records.Replacements() // the next masked task reports an unreadable file
 	s.Masks, s.MovedPeers = n.cfg.rules().MaskPolicy(n.id.Public(), moves)
@@ -251,7 +251,7 @@ func jobContributions(sent []Sent) []JobPart {
 		switch s.Outcome {
 		case OutcomeCounted:
 			p.Counted++
-		case OutcomeRefused:
+		case outcomeRefused:
 			p.Refused++
 		case OutcomeUncounted:
 			p.Uncounted++

@@ -29,11 +29,11 @@ func OpenData(cfg Config, deps Deps) (*Controller, error) {
 	if err != nil {
 		return nil, errors.Join(err, tables.Close())
 	}
-	tables.SetServed(func() []*schemas.Schema { return SavedSchemas(cfg) })
+	tables.SetServed(func() []*schemas.Schema { return savedSchemas(cfg) })
 	routes := &dataRoutes{
 		tables: tables,
 		budget: sync.OnceValues(func() (*Budget, error) {
-			return OpenBudget(cfg, dataKey, tables, deps.Now)
+			return openBudget(cfg, dataKey, tables, deps.Now)
 		}),
 		log: slog.New(slog.DiscardHandler), // the caller gets all results and errors
 	}

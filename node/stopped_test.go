@@ -76,7 +76,7 @@ func TestRunningAndStoppedNodesReturnAllKindsOfAnError(t *testing.T) {
 	for name, c := range map[string]*Controller{"stopped": stopped, "running": running} {
 		file := "unknown," + nodetest.CSV(0)
 		_, err := c.Import(t.Context(), strings.NewReader(file), Source{Name: "a.csv"})
-		if !errors.Is(err, validate.ErrUnknownColumn) || !errors.Is(err, ErrNotImported) {
+		if !errors.Is(err, validate.ErrUnknownColumn) || !errors.Is(err, store.ErrNotImported) {
 			t.Errorf("%s: %v", name, err)
 		}
 		broken := io.MultiReader(strings.NewReader(nodetest.CSV(3)), iotest.ErrReader(os.ErrClosed))

@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // aggregator simulates how nodes encode updates and how coordinators sum them, with or without

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/partition"
@@ -15,7 +16,7 @@ import (
 func maskedShoppers(nodes, rounds int) Experiment {
 	x := Experiment{Name: "masked", Rounds: rounds, Partition: partition.Settings{Nodes: nodes},
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{8}},
-		Privacy:      fedavg.Privacy{Updates: fedavg.UpdatesMasked}}
+		Privacy:      fedavg.Privacy{Updates: mechanism.Masked}}
 	x.Data.Name = "shoppers"
 	return x
 }

@@ -75,7 +75,7 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	}
 	if auc, ok := metrics["auc"]; ok {
 		m.AUC = &auc
-	} else if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
+	} else if scores := eval.Scores(out, classes); scores != nil && set.Targets == 1 &&
 		t.data.LabelKind() != schemas.Numeric {
 		if auc, err := model.AUC(scores, set.Y); err == nil {
 			// If the test set lacks one of the classes, the AUC is undefined and stays nil.
@@ -198,7 +198,7 @@ func (t *trial) atChanceLevel(metrics map[string]float64) bool {
 		loss != "softmax" {
 		return false
 	}
-	return !model.ChanceOf(set.Y, network.Outputs()/max(set.Targets, 1)).Beaten(m.Accuracy, m.Loss,
+	return !eval.ChanceOf(set.Y, network.Outputs()/max(set.Targets, 1)).Beaten(m.Accuracy, m.Loss,
 		m.AUC)
 }
 
@@ -222,7 +222,7 @@ func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes in
 				continue
 			}
 			parts[i][1]++
-			if model.Correct(out[e*classes:(e+1)*classes], float32(target)) {
+			if eval.Correct(out[e*classes:(e+1)*classes], float32(target)) {
 				parts[i][0]++
 			}
 		}
@@ -250,7 +250,7 @@ func (t *trial) score(out []float32, width int, y []float32) Measured {
 func scoreAll(out []float32, classes int, y []float32) (m Measured) {
 	for i, target := range y {
 		row := out[i*classes : (i+1)*classes]
-		if model.Correct(row, target) {
+		if eval.Correct(row, target) {
 			m.Accuracy++
 		}
 		m.Loss += model.CrossEntropy(row, target)

@@ -118,7 +118,7 @@ func splitStates(body []byte, sizes map[int]int) (rest []byte, _ nodeStates, _ e
 	states := nodeStates{}
 	for _, node := range slices.Backward(slices.Sorted(maps.Keys(sizes))) {
 		if node < 0 || sizes[node] < 0 || sizes[node] > len(body) {
-			return nil, nil, ErrTorn
+			return nil, nil, errTorn
 		}
 		from := len(body) - sizes[node]
 		body, states[node] = body[:from], slices.Clone(body[from:])

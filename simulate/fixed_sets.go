@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/secagg"
 	"choir.example/model"
-	"choir.example/privacy/secagg"
 )
 
 // A masked job divides its nodes into fixed sets. It uses a node's evaluation only if every member

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 )
@@ -25,7 +26,7 @@ func TestExperimentsKeepTheirIdentities(t *testing.T) {
 		{"4fd6b7a61738", Experiment{Architecture: trees}},
 		{"7094b4389dc6", Experiment{Architecture: trees, StopEarly: StopEarly{MinGain: .01}}},
 		{"f6217d57e584", Experiment{Architecture: trees, Rounds: 3,
-			Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}}},
+			Privacy: fedavg.Privacy{Updates: mechanism.Masked}}},
 	} {
 		c.x.Name, c.x.Data = "x", dataset.DataSettings{Name: "shop", Examples: 200}
 		cfg := RunConfig{Seed: 1, Loader: loader}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -24,7 +25,7 @@ func vanishing(t *testing.T, nodes, rounds int, dropout float64) Experiment {
 	x.Architecture = model.Architecture{Name: "mlp", Hidden: []int{4}}
 	x.Partition = partition.Settings{Kind: "quantity-power-law", Nodes: nodes, Exponent: 1}
 	x.Rounds, x.Cohort, x.Fleet = rounds, CohortSettings{}, FleetSettings{Dropout: dropout}
-	x.Privacy = fedavg.Privacy{Updates: fedavg.UpdatesMasked}
+	x.Privacy = fedavg.Privacy{Updates: mechanism.Masked}
 	return x
 }
 

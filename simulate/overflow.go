@@ -3,7 +3,7 @@ package simulate
 import (
 	"maps"
 
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // With an adaptive quantisation grid, the sum of a group's masked updates can overflow the

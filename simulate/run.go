@@ -9,7 +9,7 @@
 //	x := simulate.Experiment{Data: simulate.DataSettings{Name: "shoppers"}, Rounds: 20}
 //	result, err := simulate.Run(ctx, x, simulate.RunConfig{Seed: 1})
 //
-// Package simulate/federation starts in-process federations, and package simulate/demo implements
+// Package simulate/federation starts in-process federations, and package demo implements
 // choir demo.
 package simulate
 

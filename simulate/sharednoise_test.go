@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -14,7 +15,7 @@ import (
 
 func sharedNoise(epsilon float64, hideAmong int) fedavg.Privacy {
 	return fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon,
-		Updates: fedavg.UpdatesMasked, Noise: "shared", HideAmong: hideAmong}
+		Updates: mechanism.Masked, Noise: "shared", HideAmong: hideAmong}
 }
 
 func TestFidelitiesAgreeOnNoiseUnderMasks(t *testing.T) {

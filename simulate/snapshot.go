@@ -50,8 +50,8 @@ type Snapshot struct {
 	strategy   *strategyState // nil unless the strategy is external
 }
 
-// ErrTorn indicates that a snapshot is incomplete or was altered.
-var ErrTorn = errors.New("the snapshot is incomplete or was altered")
+// errTorn indicates that a snapshot is incomplete or was altered.
+var errTorn = errors.New("the snapshot is incomplete or was altered")
 
 // snapshotMagic is the prefix that identifies a snapshot file and its format version.
 const snapshotMagic = "choir snapshot 1\n"
@@ -141,7 +141,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return written, nil
 }
 
-// ReadSnapshot reads the output of WriteTo. It returns ErrTorn for any other content.
+// ReadSnapshot reads the output of WriteTo. It returns errTorn for any other content.
 func ReadSnapshot(r io.Reader) (*Snapshot, error) {
 	b, err := io.ReadAll(r)
 	if err != nil {
@@ -149,15 +149,15 @@ func ReadSnapshot(r io.Reader) (*Snapshot, error) {
 	}
 	body, ok := bytes.CutPrefix(b, []byte(snapshotMagic))
 	if !ok || len(body) < 4+sha256.Size {
-		return nil, ErrTorn
+		return nil, errTorn
 	}
 	body = body[:len(body)-sha256.Size]
 	if sum := sha256.Sum256(b[:len(b)-sha256.Size]); !bytes.Equal(sum[:], b[len(b)-sha256.Size:]) {
-		return nil, ErrTorn
+		return nil, errTorn
 	}
 	size := int64(binary.LittleEndian.Uint32(body))
 	if body = body[4:]; size > int64(len(body)) {
-		return nil, ErrTorn
+		return nil, errTorn
 	}
 	var h snapshotHeader
 	if err := json.Unmarshal(body[:size], &h); err != nil {
@@ -187,13 +187,13 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 			diffSizes: h.Differences, tails: h.Tails}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
-		return nil, ErrTorn
+		return nil, errTorn
 	// Reject a header that lists more node state than the body can hold. The check divides, because
 	// len(h.Nodes)*h.Memory could overflow.
 	case h.Memory > 0 && len(h.Nodes) > held/h.Memory:
-		return nil, ErrTorn
+		return nil, errTorn
 	case h.Shadows < 0 || h.Shadows > 1 || 1+h.State+h.Memory*len(h.Nodes)+models+h.Shadows != held/n:
-		return nil, ErrTorn
+		return nil, errTorn
 	}
 	take := func(count int) [][]float32 {
 		vs := make([][]float32, count)

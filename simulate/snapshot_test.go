@@ -141,7 +141,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		flipped := bytes.Clone(b.Bytes())
 		flipped[i] ^= 1
 		for _, bad := range [][]byte{b.Bytes()[:i], flipped} {
-			if _, err := ReadSnapshot(bytes.NewReader(bad)); !errors.Is(err, ErrTorn) {
+			if _, err := ReadSnapshot(bytes.NewReader(bad)); !errors.Is(err, errTorn) {
 				t.Errorf("byte %d: %v", i, err)
 			}
 		}

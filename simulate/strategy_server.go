@@ -245,7 +245,7 @@ func (s *strategyState) cutFrom(body []byte) (rest []byte, _ error) {
 		return body, nil
 	}
 	if s.Bytes < 0 || s.Bytes > len(body) {
-		return nil, ErrTorn
+		return nil, errTorn
 	}
 	s.program = slices.Clone(body[len(body)-s.Bytes:])
 	return body[:len(body)-s.Bytes], nil

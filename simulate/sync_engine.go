@@ -15,8 +15,8 @@ import (
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/trainer"
+	"choir.example/internal/secagg"
 	"choir.example/model"
-	"choir.example/privacy/secagg"
 )
 
 // runMath runs the experiment without real nodes or coordinators (fidelity: math). It directly

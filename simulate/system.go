@@ -96,7 +96,7 @@ func (s *systemRun) start(ctx context.Context) (err error) {
 	}
 	s.f, err = federation.Start(ctx, federation.FederationConfig{
 		Dir: s.dir.federation, Cluster: "experiment", Coordinators: coordinators, Heartbeat: heartbeat,
-		NoiseSeed: &t.cfg.Seed, Names: t.names, Lab: s.testbed, Algorithm: t.customAlgorithm(),
+		NoiseSeed: &t.cfg.Seed, Names: t.names, Simulation: s.testbed, Algorithm: t.customAlgorithm(),
 		BatchUpdates: maxBatch, Available: s.testbed.available, Trusted: t.serverUpdate(),
 		Node:        s.observe,
 		Coordinator: coordinator.Observer{StepFailed: s.stepFailed},

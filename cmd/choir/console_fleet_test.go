@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"choir.example/coordinator/state"
-	"choir.example/coordinator/web"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/coordinator/web"
 	"choir.example/internal/data/samples"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/advice"
@@ -22,7 +22,7 @@ import (
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate"
+	"choir.example/simulate/federation"
 )
 
 // troubledFleet is a data source for the console that contains everything the pages can show, with
@@ -108,7 +108,7 @@ func (f *troubledFleet) addJob(t *testing.T, name string, release uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	spec := simulate.PurchaseJob(schema, len(f.names), 4, 0)
+	spec := federation.PurchaseJob(schema, len(f.names), 4, 0)
 	spec.Name, spec.Model, spec.Purpose = name, name, unruly
 	encoded, err := proto.Marshal(spec)
 	if err != nil {

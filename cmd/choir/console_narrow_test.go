@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/auditreport"
-	"choir.example/coordinator/web"
+	"choir.example/internal/coordinator/web"
 	"choir.example/internal/testutil/tier"
 
 	"github.com/chromedp/chromedp"

@@ -11,14 +11,14 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"choir.example/coordinator/state"
-	"choir.example/coordinator/web"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/coordinator/web"
 	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/audittest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate"
+	"choir.example/simulate/federation"
 )
 
 // unruly is a text that, unless escaped, would run a script, reverse the text direction and widen
@@ -79,7 +79,7 @@ func (s *consoleSite) submitUnapproved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	spec := simulate.PurchaseJob(schema, 3, 4, 0)
+	spec := federation.PurchaseJob(schema, 3, 4, 0)
 	spec.Name, spec.Model, spec.Purpose = "second", "second", unruly
 	_, err = s.Operator().SubmitJob(t.Context(), &choirv1.SubmitJobRequest{Spec: spec})
 	if err != nil {

@@ -35,7 +35,6 @@ import (
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/partition"
 )
@@ -85,7 +84,7 @@ func (s *consoleSite) train(t *testing.T, schema *schemas.Schema, nodes int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
-	spec := simulate.PurchaseJob(schema, nodes, 4, 0)
+	spec := federation.PurchaseJob(schema, nodes, 4, 0)
 	spec.StudentRows, spec.StudentEpochs = 64, 1
 	spec.GateStudentPpm = 0 // the student fails its quality gate
 	if _, err := s.Operator().SubmitJob(ctx, &choirv1.SubmitJobRequest{Spec: spec}); err != nil {

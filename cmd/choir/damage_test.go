@@ -324,13 +324,13 @@ func (d *damagedShop) suffer(h harm, names []string) {
 		d.follow(damage)
 		d.must(d.start(true))
 	} else if len(names) == 1 && d.hasSpare(name) {
-		d.expect(fmt.Sprint(d.status().Mended), name+" restored from its spare")
+		d.expect(fmt.Sprint(d.status().Repaired), name+" restored from its spare")
 	}
 	if name == store.FileName && h.name == "removed" {
-		d.expect(fmt.Sprint(d.status().Mended), "store.db was missing")
+		d.expect(fmt.Sprint(d.status().Repaired), "store.db was missing")
 	}
 	if isOfTable(name) {
-		d.checkLoss(h, name, damage+fmt.Sprint(d.status().Mended))
+		d.checkLoss(h, name, damage+fmt.Sprint(d.status().Repaired))
 		d.importAgain()
 	}
 	d.checkSound()

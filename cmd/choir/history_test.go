@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/eval"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -274,7 +274,7 @@ func (w *world) close(key *choirv1.RoundKey, r *state.Round) *choirv1.Command {
 // different bins.
 func (w *world) evaluation(r *state.Round) *choirv1.EvaluationSum {
 	e := &choirv1.EvaluationSum{Nodes: uint64(r.Count), Examples: 2, Correct: 1,
-		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins)}
+		Positives: make([]int64, eval.Bins), Negatives: make([]int64, eval.Bins)}
 	e.Positives[w.rng.IntN(2)], e.Negatives[0] = 1, 1
 	return e
 }

@@ -161,7 +161,7 @@ func printError(errs io.Writer, err error) int {
 	// A secret file is accessible to other users. This case comes before the other hints, because
 	// none of them would help until the permissions are fixed.
 	case errors.As(err, &exposed):
-		hint = exposed.Cure()
+		hint = exposed.Fix()
 	case errors.As(err, &wrong):
 		code, hint = exitUsage, wrong.Hint
 	case errors.As(err, &hintText):

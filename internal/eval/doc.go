@@ -41,7 +41,7 @@
 //   - A canary is held back if [ProportionHigher] finds a difference of 2 standard errors. At least
 //     5 events are required (coordinator/internal/canary).
 //   - A recurring job uses [Moments.Exceeds] to decide whether to release a model
-//     (coordinator/state). The required margin is normally 0. A trial needs 1.5, -0.5 or -1
+//     (internal/coordinator/state). The required margin is normally 0. A trial needs 1.5, -0.5 or -1
 //     standard errors, depending on its kind (internal/eval/review).
 //   - Live metrics are compared with each node's median. A drop is significant at 4.5 standard
 //     errors for all nodes together, and at 5.5 for a single node (internal/eval/livequality).

@@ -90,7 +90,7 @@ func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 // embeddings (an embedding bag). Each embedding then gets so small a share of the gradient that
 // plain SGD would train it too slowly.
 func needsAdam(a model.Architecture) bool {
-	kind, _ := a.UsualOptimiser()
+	kind, _ := a.DefaultOptimiser()
 	return kind != "" || slices.ContainsFunc(a.Layers,
 		func(l model.LayerSpec) bool { return l.Kind == "embedding-bag" && l.Gain == 0 })
 }

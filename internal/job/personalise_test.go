@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 
@@ -22,7 +23,7 @@ func TestWhichJobsPersonalise(t *testing.T) {
 			func(d *Description) { d.Quantiles = []float64{.1, .9} }, "on"},
 		"classes":  {schemaOf(text, channel), func(*Description) {}, "on"},
 		"trees":    {table, func(d *Description) { d.Architecture = trees }, "on"},
-		"masked":   {table, func(d *Description) { d.Privacy.Updates = fedavg.UpdatesMasked }, "on"},
+		"masked":   {table, func(d *Description) { d.Privacy.Updates = mechanism.Masked }, "on"},
 		"switched": {table, func(d *Description) { d.Personalise = new(false) }, "off"},
 		"deeper": {table,
 			func(d *Description) { d.Architecture, d.Architecture.Depth = trees, 8 }, "off"},

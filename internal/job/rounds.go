@@ -16,7 +16,7 @@ const FixedRounds = 20
 // DefaultRounds returns the default number of rounds for the given privacy settings. This is
 // FixedRounds unless the kind of protection has its own default.
 func DefaultRounds(p fedavg.Privacy) uint64 {
-	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
+	return cmp.Or(mechanism.Of(p).Part.DefaultRounds, FixedRounds)
 }
 
 // runsPerBudget shortens the runs of a recurring private job: the default number of rounds is
@@ -59,8 +59,8 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	// Use the model family's default training length only if nodes send evaluations. That default
 	// turns on early stopping, which needs evaluations. A job without evaluations would be rejected
 	// for a stop_early setting that the user never wrote.
-	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
-		l = trainingLength{rounds: f.UsualRounds, patience: f.Patience}
+	if f.DefaultRounds > 0 && protection.Has(capability.Evaluations) {
+		l = trainingLength{rounds: f.DefaultRounds, patience: f.Patience}
 	}
 	l = d.deviceLength(l)
 	switch recurs := d.Every != 0; {

@@ -58,7 +58,7 @@ func TestEveryCodeRenders(t *testing.T) {
 // replayed from the log must have frozen sentences.
 func TestCallsFitTheirCodes(t *testing.T) {
 	codes, files, checked := declared(t), token.NewFileSet(), map[Code]bool{}
-	for _, dir := range []string{"coordinator", "coordinator/state", "coordinator/internal/*",
+	for _, dir := range []string{"coordinator", "internal/coordinator/state", "coordinator/internal/*",
 		"node", "node/inference", "node/internal/*", "internal/eval/baseline",
 		"internal/eval/scorecard"} {
 		paths, _ := filepath.Glob("../../" + dir + "/*.go")
@@ -84,7 +84,7 @@ func TestCallsFitTheirCodes(t *testing.T) {
 					t.Errorf("%s: %d arguments, want %d", files.Position(call.Pos()), args,
 						arity(code))
 				}
-				if dir == "coordinator/state" && frozen[code] == "" {
+				if dir == "internal/coordinator/state" && frozen[code] == "" {
 					t.Errorf("%s: %s has no frozen sentence", files.Position(call.Pos()), code)
 				}
 			}

@@ -61,7 +61,7 @@ var layers = map[string][]string{
 	"privacy":                 {},
 	"privacy/seal":            {},
 	"privacy/dp":              {},
-	"privacy/secagg":          {},
+	"internal/secagg":         {},
 	"privacy/audit":           {"privacy"},
 	"internal/kernel":         {},
 	"internal/encoding/codec": {"internal/kernel"},
@@ -77,7 +77,7 @@ var layers = map[string][]string{
 	"internal/eval": {"model", "fedavg", "internal/job", "internal/predict/personal", "privacy",
 		"proto"},
 	"internal/job": {"model", "fedavg", "internal/eval", "internal/predict/personal", "privacy/dp",
-		"privacy/secagg", "proto"},
+		"internal/secagg", "proto"},
 	"internal/predict":          {"model"},
 	"internal/present":          {"privacy", "proto"},
 	"internal/reasons/reasonpb": {"proto"},
@@ -92,7 +92,7 @@ var layers = map[string][]string{
 	"internal/present/runs": shared,
 
 	// These two workflows do not run a federation.
-	"cmd/choir/internal/workflow/modelcompress": sharedAnd("coordinator/state", matrixFile),
+	"cmd/choir/internal/workflow/modelcompress": sharedAnd(matrixFile),
 	"cmd/choir/internal/workflow/parity":        {"model", "internal/predict", matrixFile},
 
 	"internal/alerts": shared,
@@ -100,28 +100,29 @@ var layers = map[string][]string{
 		"proto"},
 	"internal/testutil/audittest": {"internal/job", "model", "fedavg", "privacy"},
 	"internal/testutil/browsing":  {"internal/data", "model"},
+	"internal/testutil/planted":   {"model"},
 
-	"coordinator/state":    shared,
-	"coordinator/web":      sharedAnd("coordinator/state"),
-	"coordinator/internal": sharedAnd("coordinator/state"),
-	"coordinator":          shared,
-	"node/store":           {"internal", "model", "privacy"},
+	"internal/coordinator/state": shared,
+	"internal/coordinator/web":   shared,
+	"coordinator/internal":       shared,
+	"coordinator":                shared,
+	"node/store":                 {"internal", "model", "privacy"},
 	"node/inference": sharedAnd("node/store", "node/internal/historycache",
 		"node/internal/httptoken", "node/internal/openai", "node/internal/recorder"),
-	"node/internal":             sharedAnd("node/store", "node/inference"),
-	"node":                      shared,
-	"simulate/attack":           {},
-	"simulate/partition":        {"model"},
-	"simulate/dataset":          {"model", "simulate/partition"},
-	"simulate/internal/recount": shared, // checks coordinators and nodes without importing them
-	"simulate":                  sharedAnd("coordinator", "node"),
-	"cmd/choir":                 sharedAnd("coordinator", "node", "simulate"),
-	"cmd/libchoir":              sharedAnd("node"),
-	"web":                       {"model", "internal/predict/predictor", "internal/textencoder"},
-	"bench":                     {"model"},
-	"bench/int8":                {"model", "internal/textencoder"},
-	"examples":                  sharedAnd("coordinator", "node", "simulate"),
-	"live":                      {},
+	"node/internal":      sharedAnd("node/store", "node/inference"),
+	"node":               shared,
+	"simulate/attack":    {},
+	"simulate/partition": {"model"},
+	"simulate/dataset":   {"model", "simulate/partition"},
+	"internal/recount":   shared, // checks coordinators and nodes without importing them
+	"simulate":           sharedAnd("coordinator", "node"),
+	"cmd/choir":          sharedAnd("coordinator", "node", "simulate"),
+	"cmd/libchoir":       sharedAnd("node"),
+	"web":                {"model", "internal/predict/predictor", "internal/textencoder"},
+	"bench":              {"model"},
+	"bench/int8":         {"model", "internal/textencoder"},
+	"examples":           sharedAnd("coordinator", "node", "simulate"),
+	"live":               {},
 
 	storeEngine:                     {"internal", "internal/kernel", "internal/encoding/codec", "privacy/seal"},
 	storeTable:                      storeLayer(storeEngine),
@@ -147,6 +148,10 @@ var unreachable = map[string][]string{
 	"internal/predict/predictor": {"model/csource"},
 }
 
+// coordinatorUsers lists the trees that may reach the coordinator's state and console.
+var coordinatorUsers = []string{"internal/coordinator", "coordinator", "simulate", "cmd/choir",
+	"examples"}
+
 // dataPackages lists the packages of the data layer, lowest first. A package may not import one
 // that is listed after it.
 var dataPackages = []string{
@@ -163,10 +168,12 @@ var dataPackages = []string{
 // Coordinators need readers for a job's public and validation sets.
 var highestData = map[string]string{
 	"coordinator":                 "internal/data/readers",
-	"coordinator/state":           "internal/data/validate",
+	"internal/coordinator/state":  "internal/data/validate",
 	"fedavg":                      "internal/data/schemas",
 	"internal":                    "internal/data/validate",
 	"internal/data/datatest":      "internal/data/samples",
+	"internal/testutil/planted":   "internal/data/readers",
+	"internal/coordinator/web":    "internal/data/readers",
 	"internal/predict/predictor":  "internal/data/schemas",
 	"cmd/choir/internal/workflow": "model/data",
 	"model":                       "internal/data/schemas",
@@ -191,7 +198,7 @@ var contained = map[string][]string{
 	"github.com/prometheus": {"coordinator/internal/...", "coordinator", "node/...",
 		"internal/telemetry/scrape"},
 	"filippo.io/age":                 {"privacy/seal", "node/internal/nodetest"},
-	"filippo.io/edwards25519":        {"privacy/secagg"},
+	"filippo.io/edwards25519":        {"internal/secagg"},
 	"github.com/parquet-go":          {"internal/data/readers/parquet"},
 	"github.com/klauspost/compress":  {"internal/data/readers/parquet"},
 	"github.com/pierrec/lz4":         {"internal/data/readers/parquet"},
@@ -201,7 +208,7 @@ var contained = map[string][]string{
 	"golang.org/x/sys":               {"internal/kernel", "privacy/seal", "internal/platform/...", "internal/encoding/blob"},
 	"golang.org/x/sys/cpu":           {"internal/kernel", "internal/encoding/blob"},
 	"golang.org/x/time":              {"node/..."},
-	"golang.org/x/crypto":            {"privacy/seal", "privacy/secagg", "coordinator/internal/intake"},
+	"golang.org/x/crypto":            {"privacy/seal", "internal/secagg", "coordinator/internal/intake"},
 	"gonum.org/v1/gonum":             {"internal/kernel", "simulate", evalCore},
 	"github.com/alecthomas/kong":     {"cmd/choir", "cmd/choir/internal/commands/..."},
 	"github.com/schollz/progressbar": {"cmd/choir/internal/commands/...", "cmd/choir", "cmd/choir/internal/cli"},
@@ -211,7 +218,7 @@ var contained = map[string][]string{
 		"simulate/federation", "cmd/choir", "cmd/choir/internal/commands/...",
 		"cmd/choir/internal/client", "cmd/choir/internal/daemon", "proto/...", "internal/rpc",
 		"internal/testutil/slowline"},
-	"google.golang.org/protobuf": {"internal/rpc", "coordinator", "coordinator/state", "node/...",
+	"google.golang.org/protobuf": {"internal/rpc", "coordinator", "internal/coordinator/state", "node/...",
 		"coordinator/internal/presence", "coordinator/internal/rounds",
 		"simulate", "cmd/choir", "cmd/choir/internal/commands/...", "proto/...",
 		"cmd/choir/internal/jobfile",
@@ -237,10 +244,16 @@ func TestArrows(t *testing.T) {
 		if hasModel {
 			allowed = append(allowed, "internal/data", "internal/basket", "internal/kernel")
 		}
+		if slices.Contains(allowed, "privacy") {
+			allowed = append(allowed, "internal/secagg")
+		}
 		if layer == "proto" {
 			allowed = []string{layer}
 		}
 		denied := unreachable[layer]
+		if !underAny(path, coordinatorUsers) {
+			denied = slices.Concat(denied, []string{"internal/coordinator"})
+		}
 		for _, dependency := range p.Deps {
 			reached, ours := strings.CutPrefix(dependency, module)
 			if reached == evalCore && hasModel {

@@ -18,10 +18,10 @@ const RepairsDir = "mended"
 // repairRetention is how long a node reports a repaired file.
 const repairRetention = 30 * 24 * time.Hour
 
-// Mended records that a damaged or missing file was repaired.
+// Repaired records that a damaged or missing file was repaired.
 //
 // The public type node.Mended is an alias of this type, so it must not be renamed.
-type Mended struct {
+type Repaired struct {
 	File string    `json:"file"` // path relative to the node's directory
 	How  string    `json:"how"`
 	Time time.Time `json:"time"` // according to the system clock
@@ -32,20 +32,20 @@ type Mended struct {
 // before the node's own clock is available.
 func RecordRepair(dir, file, how string) {
 	notes := filepath.Join(dir, RepairsDir)
-	note, err := json.Marshal(Mended{filepath.ToSlash(file), how, time.Now().UTC()})
+	note, err := json.Marshal(Repaired{filepath.ToSlash(file), how, time.Now().UTC()})
 	if err == nil && osfile.MkdirAll(notes) == nil {
 		_ = os.WriteFile(filepath.Join(notes, url.PathEscape(filepath.ToSlash(file))), note, 0o600)
 	}
 }
 
 // Repairs returns the repairs of the last 30 days, sorted by file. It deletes older records.
-func Repairs(dir string) (all []Mended) {
+func Repairs(dir string) (all []Repaired) {
 	// The error is ignored because the directory exists only on nodes that have repaired a file.
 	entries, _ := os.ReadDir(filepath.Join(dir, RepairsDir))
 	for _, e := range entries {
 		path := filepath.Join(dir, RepairsDir, e.Name())
 		note, err := os.ReadFile(path)
-		var m Mended
+		var m Repaired
 		if err != nil || json.Unmarshal(note, &m) != nil {
 			continue // Skip an unreadable record, which may still be in the process of being written.
 		}

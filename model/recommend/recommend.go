@@ -16,9 +16,9 @@ import (
 // §4.4: 3 to 6 work best).
 const Negatives = 4
 
-// LeastItems is the minimum length of a user's history. Users with fewer items are excluded from a
+// MinItems is the minimum length of a user's history. Users with fewer items are excluded from a
 // data set. Published results use the same minimum.
-const LeastItems = 5
+const MinItems = 5
 
 // StepValues is the number of input values at each position of a sequence: a user id and an item
 // id.

@@ -12,14 +12,14 @@ import (
 // ReasonsShown is the maximum number of columns that Reasons returns per row.
 const ReasonsShown = 3
 
-// Reasons returns, for each row of x, the names of the columns that contributed most to the
+// reasons returns, for each row of x, the names of the columns that contributed most to the
 // prediction, strongest first. For a boolean label these are the columns that favour true;
 // otherwise they favour the predicted class.
 //
 // It uses occlusion: a column's contribution is the decrease in the logit, or in the log
 // probability of the class, when the column's value is replaced by a missing value. If too few
 // columns contribute, the row is padded with empty names.
-func Reasons(p Predictor, s *schemas.Schema, outputs int, x []float32) Tensor {
+func reasons(p Predictor, s *schemas.Schema, outputs int, x []float32) Tensor {
 	return occlusionReasons(p, s, outputs, x, blankFeatures(s))
 }
 
@@ -31,7 +31,7 @@ func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	if schemas.IsRaw(m.Schema) {
 		return occlusionReasons(p, m.Schema, m.Network.Outputs(), x, schemas.StandIns(m.Statistics))
 	}
-	return Reasons(p, m.Schema, m.Network.Outputs(), x)
+	return reasons(p, m.Schema, m.Network.Outputs(), x)
 }
 
 // occlusionReasons returns the columns that contributed most to each row's prediction. To measure a

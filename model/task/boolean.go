@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -29,9 +30,9 @@ func (binaryTask) Check(e *model.Evaluation, limit int64) error {
 	if len(e.Positives) == 0 && len(e.Negatives) == 0 && e.Examples == 0 {
 		return nil
 	}
-	if len(e.Positives) != model.Bins || len(e.Negatives) != model.Bins {
+	if len(e.Positives) != eval.Bins || len(e.Negatives) != eval.Bins {
 		return fmt.Errorf("the histograms have %d and %d bins; expected %d",
-			len(e.Positives), len(e.Negatives), model.Bins)
+			len(e.Positives), len(e.Negatives), eval.Bins)
 	}
 	var total int64
 	for i := range e.Positives {

@@ -1,8 +1,8 @@
 package task
 
 import (
+	"choir.example/internal/eval"
 	"choir.example/internal/job/family"
-	"choir.example/model"
 )
 
 // Under secure aggregation, the length and bit width of an encoded evaluation must not depend on a
@@ -13,7 +13,7 @@ import (
 // maxSumPerExample is the largest amount that one example can add to an element of Evaluation.Sums.
 const maxSumPerExample = 1 << 26
 
-func (binaryTask) Bounds(int, int64) (bins int, sums []family.Span) { return model.Bins, nil }
+func (binaryTask) Bounds(int, int64) (bins int, sums []family.Span) { return eval.Bins, nil }
 
 func (multiclassTask) Bounds(outputs int, examples int64) (bins int, sums []family.Span) {
 	counts := 2*outputs + 2*confidenceBins

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -135,7 +136,7 @@ func TestSumsOfItems(t *testing.T) {
 		{Examples: 2, Correct: 1, Sums: make([]int64, 10)},
 		{Examples: 2, Sums: []int64{0, 2, 1, 0, 0, 0, 0, 0, 0, 0}},
 		{Examples: 2, Sums: []int64{0, 2, -1, 0, 0, 0, 0, 0, 0, 0}},
-		{Examples: 2, Positives: make([]int64, model.Bins)},
+		{Examples: 2, Positives: make([]int64, eval.Bins)},
 		{Examples: 3, Sums: make([]int64, 10)},
 	} {
 		if taskUnderTest.Check(&e, 2) == nil {

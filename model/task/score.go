@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -37,7 +38,7 @@ func score(
 			value, err = model.F1(outputs, classes, y)
 			probabilities = false
 		case "auc":
-			value, err = model.AUC(model.Scores(outputs, classes), y)
+			value, err = model.AUC(eval.Scores(outputs, classes), y)
 			probabilities = false
 		case "average_precision":
 			value, err = model.AveragePrecision(outputs, y)

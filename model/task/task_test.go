@@ -236,7 +236,7 @@ func TestReasons(t *testing.T) {
 		t.Fatal(err)
 	}
 	x := []float32{1, 1, 1, -1, -1, 1}
-	got := Reasons(first{}, s, 1, x)
+	got := reasons(first{}, s, 1, x)
 	if want := []string{"a", "b", "", "a", "", "", "b", "", ""}; !slices.Equal(got.Texts, want) {
 		t.Errorf("%q, want %q", got.Texts, want)
 	}

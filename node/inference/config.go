@@ -19,7 +19,7 @@ import (
 
 // Config specifies where a prediction server listens and who may use it.
 type Config struct {
-	Dir  string // directory that contains TokenFile, the bearer token
+	Dir  string // directory that contains tokenFile, the bearer token
 	HTTP string // HTTP address; if empty, no port is opened
 	GRPC string // gRPC address; empty disables gRPC
 	// Certificate and Key are PEM files for TLS. Set both or neither. A non-loopback address

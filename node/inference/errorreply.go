@@ -75,9 +75,9 @@ var namedErrors = []struct {
 	{string(reasons.AwaitsEnrolment), reasons.AwaitsEnrolment},
 }
 
-// NewErrorReply returns the reply for err. If err matches a known sentinel error, the reply's
+// newErrorReply returns the reply for err. If err matches a known sentinel error, the reply's
 // Reason field holds the code for that error.
-func NewErrorReply(err error) ErrorReply {
+func newErrorReply(err error) ErrorReply {
 	e := ErrorReply{Error: err.Error(), Strict: errors.Is(err, growth.ErrStrict)}
 	for _, r := range namedErrors {
 		if errors.Is(err, r.err) {
@@ -88,10 +88,10 @@ func NewErrorReply(err error) ErrorReply {
 	return e
 }
 
-// NewCommandErrorReply is like NewErrorReply, for the node owner's commands. It keeps everything by
+// NewCommandErrorReply is like newErrorReply, for the node owner's commands. It keeps everything by
 // which a command chooses its advice.
 func NewCommandErrorReply(err error) ErrorReply {
-	e := NewErrorReply(err)
+	e := newErrorReply(err)
 	e.BadRow = errors.As(err, new(*validate.BadRow))
 	for _, r := range namedErrors {
 		if errors.Is(err, r.err) {

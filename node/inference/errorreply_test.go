@@ -15,7 +15,7 @@ import (
 // Clients of a running node can check for the same errors as callers that open its store.
 func TestErrorsCrossTheSocket(t *testing.T) {
 	for _, r := range namedErrors {
-		b, err := json.Marshal(NewErrorReply(fmt.Errorf("n1: %w", r.err)))
+		b, err := json.Marshal(newErrorReply(fmt.Errorf("n1: %w", r.err)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,11 +30,11 @@ func TestErrorsCrossTheSocket(t *testing.T) {
 	comma := usererr.WithKind(&validate.BadRow{Err: fmt.Errorf("a.csv:2: %w",
 		validate.ErrDecimalComma)},
 		store.ErrNotImported)
-	if r := NewErrorReply(comma).Reason; r != "DECIMAL_COMMA" {
+	if r := newErrorReply(comma).Reason; r != "DECIMAL_COMMA" {
 		// The specific reason must take precedence over ErrNotImported.
 		t.Errorf("reason %q", r)
 	}
-	if b, err := json.Marshal(NewErrorReply(errors.New("the backup is for another key"))); err != nil ||
+	if b, err := json.Marshal(newErrorReply(errors.New("the backup is for another key"))); err != nil ||
 		string(b) != `{"error":"the backup is for another key"}` {
 		t.Errorf("%s, %v", b, err)
 	}

@@ -130,7 +130,7 @@ func TestFeedbackNeedsTheToken(t *testing.T) {
 		"basic": "Basic " + string(s.token)} {
 		w := ask(s.handler(), "POST", feedbackPath, body,
 			func(r *http.Request) { r.Header.Set("Authorization", show) })
-		if w.Code != 401 || !strings.Contains(w.Body.String(), TokenFile) {
+		if w.Code != 401 || !strings.Contains(w.Body.String(), tokenFile) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
 	}

@@ -306,7 +306,7 @@ func TestRequireTokenOnLoopback(t *testing.T) {
 		for _, credentials := range []string{"", "Bearer wrong"} {
 			w := ask(s.http.Handler, route.method, path, nodetest.Request,
 				setHeader("Authorization", credentials))
-			refused := w.Code == http.StatusUnauthorized && strings.Contains(w.Body.String(), TokenFile)
+			refused := w.Code == http.StatusUnauthorized && strings.Contains(w.Body.String(), tokenFile)
 			if refused == strings.HasPrefix(path, "/v2/health/") {
 				t.Errorf("%s %s with %q: %d %s", route.method, path, credentials, w.Code, w.Body)
 			}

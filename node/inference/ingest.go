@@ -194,7 +194,7 @@ var ingestErrors = []struct {
 }
 
 func writeIngestError(w http.ResponseWriter, err error) {
-	errReply, code := ingestErrorReply{ErrorReply: NewErrorReply(err)}, 0
+	errReply, code := ingestErrorReply{ErrorReply: newErrorReply(err)}, 0
 	if bad, ok := errors.AsType[*validate.BadRow](err); ok {
 		errReply.BadRow, errReply.Line = true, bad.Line
 	}

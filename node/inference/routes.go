@@ -344,5 +344,5 @@ func respondBinary(w http.ResponseWriter, body []byte, text int) {
 
 // ReplyError sends err as an ErrorReply with the given status code.
 func ReplyError(w http.ResponseWriter, code int, err error) {
-	Reply(w, code, NewErrorReply(err))
+	Reply(w, code, newErrorReply(err))
 }

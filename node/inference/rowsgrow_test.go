@@ -24,7 +24,7 @@ func TestRowsGrowATable(t *testing.T) {
 	for _, path := range []string{"shop/rows", "strict/rows"} {
 		wantRows(t, s, path, "", `{"kind":"shoes","count":1,"y":true}`, 400, `aliases: [\"count\"]`)
 	}
-	if err := NewErrorReply(growth.ErrStrict).Err(); !errors.Is(err, growth.ErrStrict) {
+	if err := newErrorReply(growth.ErrStrict).Err(); !errors.Is(err, growth.ErrStrict) {
 		t.Errorf("the control socket loses the cure: %v", err)
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"choir.example/node/internal/httptoken"
 )
 
-// TokenFile is the name of the file in the node's directory that holds the bearer token. Sending
+// tokenFile is the name of the file in the node's directory that holds the bearer token. Sending
 // feedback or rows always requires the token. On a non-loopback address, or if Config.RequireToken
 // is set, all requests except health probes require it.
-const TokenFile = httptoken.File
+const tokenFile = httptoken.File
 
-var errToken = errors.New("the bearer token is missing or wrong: send \"Authorization: Bearer …\" with the contents of " + TokenFile + " from the node's directory")
+var errToken = errors.New("the bearer token is missing or wrong: send \"Authorization: Bearer …\" with the contents of " + tokenFile + " from the node's directory")
 
 // token is the bearer token that clients use to authenticate.
 type token string

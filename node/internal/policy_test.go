@@ -78,7 +78,7 @@ func TestWeakerJobsAreRefused(t *testing.T) {
 func TestPeersAreReadForEachJob(t *testing.T) {
 	t.Parallel()
 	rules, key := policy.Rules{Peers: filepath.Join(t.TempDir(), "peers")}, make(ed25519.PublicKey, 32)
-	job := fedavg.Privacy{Updates: fedavg.UpdatesMasked}
+	job := fedavg.Privacy{Updates: mechanism.Masked}
 	why, _ := errors.AsType[*refusal.Error](rules.AdmitMasks(job, key))
 	if why == nil || !strings.Contains(why.Text, rules.Peers) ||
 		strings.Contains(why.Public.String(), rules.Peers) {

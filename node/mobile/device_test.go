@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/protocol/device"
@@ -284,7 +284,7 @@ func TestDeviceWorksErasesAndLeaves(t *testing.T) {
 	s.says(`"releases":1`)(n.Work(60))
 	s.hasRows(n, 1)
 	now := s.status(n)
-	if !n.Enrolled() || now.Name == name || now.Damaged != "" || now.Mended != nil {
+	if !n.Enrolled() || now.Name == name || now.Damaged != "" || now.Repaired != nil {
 		t.Errorf("after leaving as %s: %+v", name, now)
 	}
 	s.ok(errorOf(s.Operator().RevokeNode(s.Context(), &choirv1.RevokeNodeRequest{Name: now.Name})))

@@ -30,9 +30,9 @@ import (
 
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/platform/diskspace"
 	"choir.example/node"
 	"choir.example/node/internal/erasure"
-	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -239,7 +239,7 @@ func (n *Node) SetSchema(schema string) error {
 			return withCode(CodeInvalid, err)
 		}
 		_, err := in.tables.SetSchema(s.Name, s)
-		if store.IsDiskFull(err) {
+		if diskspace.IsFull(err) {
 			return err
 		}
 		return withCode(CodeInvalid, err)

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/node"
+	"choir.example/node/inference"
 )
 
 // The methods in this file call the prediction server's HTTP handlers, so their validation, metrics
@@ -101,7 +101,7 @@ func (w *responseRecorder) WriteHeader(code int) { w.code = code }
 
 func (w *responseRecorder) result() (string, error) {
 	if w.code != http.StatusOK {
-		errReply := node.ErrorReply{Error: http.StatusText(w.code)}
+		errReply := inference.ErrorReply{Error: http.StatusText(w.code)}
 		// If the body is not JSON, the error message remains the HTTP status text.
 		_ = json.Unmarshal(w.Bytes(), &errReply)
 		return "", errReply.Err()
@@ -118,11 +118,11 @@ func requestFor(row string) (string, error) {
 	if err := decode(row, &values); err != nil {
 		return "", err
 	}
-	inputs := []node.Tensor{}
+	inputs := []inference.Tensor{}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		datatype, value := inferDatatype(values[name])
 		inputs = append(inputs,
-			node.Tensor{Name: name, Datatype: datatype, Shape: []int{1}, Data: []any{value}})
+			inference.Tensor{Name: name, Datatype: datatype, Shape: []int{1}, Data: []any{value}})
 	}
 	request, err := json.Marshal(map[string]any{"inputs": inputs})
 	return string(request), err

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/table"
 
 	"go.etcd.io/bbolt"
 )
@@ -27,7 +28,7 @@ func TestDeleteRemovesOneImport(t *testing.T) {
 	wantCount(t, s, Train, 7)
 	wantCount(t, s, Validation, 2)
 	wantNothing(t, s, 2)
-	if _, err := s.Delete(gone.ID); !errors.Is(err, ErrNoImport) {
+	if _, err := s.Delete(gone.ID); !errors.Is(err, table.ErrNoImport) {
 		t.Errorf("deleted twice: %v", err)
 	}
 	_, err = s.Delete("feedback")

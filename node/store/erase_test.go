@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/retention"
 	"choir.example/privacy/seal"
 )
 
@@ -382,7 +383,7 @@ func TestTombstoneBlocksOnlyEarlierRows(t *testing.T) {
 			}
 		}
 	}
-	if _, err := f.Lift("5", false); !errors.Is(err, ErrNotErased) {
+	if _, err := f.Lift("5", false); !errors.Is(err, retention.ErrNotErased) {
 		t.Errorf("lifting for another customer: %v", err)
 	}
 }

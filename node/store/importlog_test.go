@@ -18,7 +18,7 @@ func (f *forgetful) wantImportLog(when, want string) {
 	r := f.named("t").ImportLog()
 	since := func(h importlog.Hour) float64 { return h.Time().Sub(f.start).Hours() }
 	got := fmt.Sprintf("file %v, rows %v", since(r.Imported), since(r.Arrived))
-	if gap := r.UsualGap(); gap > 0 {
+	if gap := r.TypicalGap(); gap > 0 {
 		got += fmt.Sprintf(", gap %v", gap.Hours())
 	}
 	if r.StillRefused() {

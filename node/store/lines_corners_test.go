@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/ingest"
 )
 
 // keyedLines is an edit of labelledLines.
@@ -80,7 +81,7 @@ func TestAFileMustNameItsSourceIfAllOthersDo(t *testing.T) {
 	l.src.System = "north"
 	l.export(3, "a:1=0 b1:2=0")
 	l.src.System = ""
-	l.refused("b1:2=0 c2:3=0", ErrUnnamedSource, `such as "north"`)
+	l.refused("b1:2=0 c2:3=0", ingest.ErrUnnamedSource, `such as "north"`)
 }
 
 func TestDeletingAnImportMakesTheRowsThatItClaimedLooseAgain(t *testing.T) {

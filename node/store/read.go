@@ -114,15 +114,5 @@ func (s *Store) ChangeEncodings(
 // either case, the result does not depend on the table's rows, so it reveals nothing about them.
 func Misfit(own, job *schemas.Schema) string { return table.Misfit(own, job) }
 
-// SchemaDifference describes the first difference between a node's schema (`own`) and the required
-// schema (`want`). It ignores differences that come from extending a schema. `who` says what
-// requires the schema, and is "job" or "store".
-//
-// The description may reveal information about a single row, because schemas are often drafted from
-// rows.
-func SchemaDifference(own, want *schemas.Schema, who string) string {
-	return table.SchemaDifference(own, want, who)
-}
-
 // Shorten truncates text to limit bytes, replacing the removed part with an ellipsis.
 func Shorten(text string, limit int) string { return table.Shorten(text, limit) }

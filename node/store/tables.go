@@ -116,10 +116,10 @@ var (
 
 // Table is a summary of a table, as returned by Tables.List.
 type Table struct {
-	Name    string       `json:"name"`              // name of the table's schema
-	Rows    map[Part]int `json:"rows"`              // number of rows by split
-	Damaged string       `json:"damaged,omitempty"` // known damage, and how to repair it
-	Doubts  []string     `json:"doubts,omitempty"`  // validation warnings from the last week
+	Name     string       `json:"name"`              // name of the table's schema
+	Rows     map[Part]int `json:"rows"`              // number of rows by split
+	Damaged  string       `json:"damaged,omitempty"` // known damage, and how to repair it
+	Warnings []string     `json:"doubts,omitempty"`  // validation warnings from the last week
 	// Waiting is the number of rows whose outcome is not known yet. They are not counted in Rows.
 	Waiting int `json:"waiting,omitempty"`
 
@@ -257,7 +257,7 @@ func (s *slot) describe() Table {
 		table.Zone = schema.Zone()
 	}
 	table.Waiting = s.store.table.State().Waiting()
-	table.Damaged, table.Doubts = s.store.Damage(), s.store.importer.Warnings()
+	table.Damaged, table.Warnings = s.store.Damage(), s.store.importer.Warnings()
 	return table
 }
 

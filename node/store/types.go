@@ -2,7 +2,6 @@ package store
 
 import (
 	"choir.example/internal/data/records"
-	"choir.example/internal/platform/diskspace"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/ingest"
 	"choir.example/node/store/internal/recovery"
@@ -66,9 +65,6 @@ type (
 	// or from the cached predictions of one model.
 	// See [choir.example/node/store/internal/retention.OwnedRows].
 	OwnedRows = retention.OwnedRows
-	// OwnedRow is one row of a row owner, such as a customer, with its values in human-readable
-	// form. See [choir.example/node/store/internal/retention.OwnedRow].
-	OwnedRow = retention.OwnedRow
 	// CachedRow is an input row of a cached prediction.
 	// See [choir.example/node/store/internal/retention.CachedRow].
 	CachedRow = retention.CachedRow
@@ -140,7 +136,6 @@ var (
 	ErrErased    = engine.ErrErased
 	ErrNotStored = engine.ErrNotStored // the rows were read, but could not be written
 
-	ErrNoImport = table.ErrNoImport
 	// ErrUnstableSplit means that private jobs cannot use an import. Its rows were assigned to
 	// splits based on the digest of the whole file, so adding one row could change the split of
 	// every other row.
@@ -155,18 +150,14 @@ var (
 	// ErrOverlap means that a file overlaps stored rows in a way that only a key could settle.
 	ErrOverlap = ingest.ErrOverlap
 	// An import refuses a file with one of these errors until Source says how to treat it.
-	ErrUndeclared    = ingest.ErrUndeclared    // set Source.Exports
-	ErrOtherSource   = ingest.ErrOtherSource   // set Source.System, or Source.Replace
-	ErrOlderFile     = ingest.ErrOlderFile     // set Source.Replace
-	ErrUnnamedSource = ingest.ErrUnnamedSource // set Source.System
+	ErrUndeclared  = ingest.ErrUndeclared  // set Source.Exports
+	ErrOtherSource = ingest.ErrOtherSource // set Source.System, or Source.Replace
+	ErrOlderFile   = ingest.ErrOlderFile   // set Source.Replace
 	// ErrTokenReused means that Append was given an idempotency token that was already used for
 	// different rows.
 	ErrTokenReused = ingest.ErrTokenReused
 	ErrTooManyRows = ingest.ErrTooManyRows // a batch would use too much memory
 	ErrAnswered    = ingest.ErrAnswered    // the prediction's outcome is already stored
-
-	// ErrNotErased means that this node has no tombstone for the given customer id.
-	ErrNotErased = retention.ErrNotErased
 
 	ErrDamagedBackup = recovery.ErrDamagedBackup
 	ErrNoBackup      = recovery.ErrNoBackup
@@ -180,6 +171,3 @@ func DefaultShares() Shares { return engine.DefaultShares() }
 
 // ParseShares parses split percentages in the form train/validation/held, such as "70/20/10".
 func ParseShares(text string) (s Shares, err error) { return engine.ParseShares(text) }
-
-// IsDiskFull reports whether err was caused by a full disk.
-func IsDiskFull(err error) bool { return diskspace.IsFull(err) }

@@ -63,7 +63,7 @@ func (f *till) refuses(file, want string) {
 	}
 }
 
-func (f *till) shown() string { return strings.Join(f.List()[0].Doubts, "\n") }
+func (f *till) shown() string { return strings.Join(f.List()[0].Warnings, "\n") }
 
 const hundredfold = "day.csv:2: column amount: the numbers are about 100 times larger"
 

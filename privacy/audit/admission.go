@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/protocol/device"
 )
 
-// KindAdmitted is the kind of Admitted records.
-const KindAdmitted Kind = 80
+// kindAdmitted is the kind of Admitted records.
+const kindAdmitted Kind = 80
 
 // Admitted adds devices to the cohort of an open round. An unmasked round of a device job opens
 // without a cohort, and admits devices as they check in. A private job charges them on admission.
@@ -21,8 +21,8 @@ type Admitted struct {
 	Devices   []string // sorted
 }
 
-// Kind returns KindAdmitted.
-func (*Admitted) Kind() Kind { return KindAdmitted }
+// Kind returns kindAdmitted.
+func (*Admitted) Kind() Kind { return kindAdmitted }
 
 func (r *Admitted) visit(v visitor) {
 	visitAttempt(v, &r.Job, &r.Round, &r.Attempt)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol/device"
 )
 
@@ -25,7 +26,7 @@ func TestAdmissionsFollowTheRulesOfInvitations(t *testing.T) {
 		s := &tale{slices.Concat(f.story(), []Record{
 			&TokenCreated{"phone", device.Role, 1, 0}, &Enrolled{phone, digest(77), "phone"},
 			&JobSubmitted{"app", dig(9)},
-			&JobTerms{Job: "app", Spec: dig(9), Rounds: 1, MinimumCohort: 1, Privacy: Unprotected,
+			&JobTerms{Job: "app", Spec: dig(9), Rounds: 1, MinimumCohort: 1, Privacy: mechanism.None,
 				Scope: Scope{Model: "app", Devices: true}},
 			&RoundOpened{Job: "app", Attempt: 1, RoundKind: roundStatistics, MinimumCohort: 1, Goal: 1},
 			&Admitted{Job: "app", Attempt: 1, RoundKind: roundStatistics, Devices: []string{phone}},

@@ -137,8 +137,8 @@ func (r *Holder) visit(v visitor) {
 	v.bytes(&r.Certificate)
 }
 
-// Kind returns KindHolder.
-func (*Holder) Kind() Kind { return KindHolder }
+// Kind returns kindHolder.
+func (*Holder) Kind() Kind { return kindHolder }
 
 // Identity verifies the certificate against root and returns the identity in it. It accepts a
 // certificate that has expired since it was issued.

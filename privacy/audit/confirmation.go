@@ -147,8 +147,8 @@ func DecodeConfirmation(b []byte) (Confirmation, error) {
 // OrdersConfirmed is a batch of confirmations, at most one for each node and order.
 type OrdersConfirmed struct{ Confirmations []Confirmation }
 
-// Kind returns KindOrdersConfirmed.
-func (*OrdersConfirmed) Kind() Kind { return KindOrdersConfirmed }
+// Kind returns kindOrdersConfirmed.
+func (*OrdersConfirmed) Kind() Kind { return kindOrdersConfirmed }
 
 func (r *OrdersConfirmed) visit(v visitor) {
 	list(v, &r.Confirmations, func(c *Confirmation) { c.visit(v) })

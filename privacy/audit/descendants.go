@@ -24,9 +24,9 @@ type Reach struct {
 	// with the same weights. Copies of copies are included.
 	Copies      []*Released
 	Descendants []Descendant
-	// Doubtful lists releases that may or may not derive from the given release. The log lacks the
+	// Uncertain lists releases that may or may not derive from the given release. The log lacks the
 	// digests of some models' weights, so the models cannot be compared.
-	Doubtful []*Released
+	Uncertain []*Released
 	// Jobs lists, in sorted order, the jobs that have unreleased models related to the given
 	// release. These are the models that derive from the release, and the intermediate models from
 	// the release's own training.
@@ -68,7 +68,7 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 			reach.Descendants = append(reach.Descendants, one)
 		}
 	}
-	reach.Doubtful, reach.Jobs = d.possiblyRelated(l), slices.Sorted(maps.Keys(d.holders))
+	reach.Uncertain, reach.Jobs = d.possiblyRelated(l), slices.Sorted(maps.Keys(d.holders))
 	return reach
 }
 

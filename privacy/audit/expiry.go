@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/protocol/device"
 )
 
-// KindDevicesExpired is the kind of DevicesExpired records.
-const KindDevicesExpired Kind = 81
+// kindDevicesExpired is the kind of DevicesExpired records.
+const kindDevicesExpired Kind = 81
 
 // DevicesExpired ends the membership of idle devices until they enrol again. It changes neither
 // their privacy spending nor their open erasure orders. Revoked devices never expire.
@@ -16,8 +16,8 @@ type DevicesExpired struct {
 	Devices []string
 }
 
-// Kind returns KindDevicesExpired.
-func (*DevicesExpired) Kind() Kind { return KindDevicesExpired }
+// Kind returns kindDevicesExpired.
+func (*DevicesExpired) Kind() Kind { return kindDevicesExpired }
 
 func (r *DevicesExpired) visit(v visitor) { list(v, &r.Devices, v.str) }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// KindSchemaExtended is the kind of a SchemaExtended record.
-const KindSchemaExtended Kind = 74
+// kindSchemaExtended is the kind of a SchemaExtended record.
+const kindSchemaExtended Kind = 74
 
 // SchemaExtended records that the leader added proposed values to the schema of an idle job. The
 // job keeps its terms and its approval. The state of its strategy is reset.
@@ -23,8 +23,8 @@ type AddedValues struct {
 	Values       []string
 }
 
-// Kind returns KindSchemaExtended.
-func (*SchemaExtended) Kind() Kind { return KindSchemaExtended }
+// Kind returns kindSchemaExtended.
+func (*SchemaExtended) Kind() Kind { return kindSchemaExtended }
 
 func (r *SchemaExtended) visit(v visitor) {
 	v.str(&r.Job)

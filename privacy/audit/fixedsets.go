@@ -6,7 +6,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // A node reports the same values when an evaluation or a statistics round is repeated. Subtracting

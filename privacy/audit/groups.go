@@ -3,7 +3,7 @@ package audit
 import (
 	"fmt"
 
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // A masked round writes four more records to the log than an unmasked round does. The complete
@@ -205,8 +205,8 @@ func (r *RoundVoid) visit(v visitor) {
 }
 
 // Kind returns the kind of the record, as do the Kind methods below.
-func (*GroupsFixed) Kind() Kind     { return KindGroupsFixed }
-func (*SharersFixed) Kind() Kind    { return KindSharersFixed }
-func (*GroupsConfirmed) Kind() Kind { return KindGroupsConfirmed }
-func (*GroupsCounted) Kind() Kind   { return KindGroupsCounted }
-func (*RoundVoid) Kind() Kind       { return KindRoundVoid }
+func (*GroupsFixed) Kind() Kind     { return kindGroupsFixed }
+func (*SharersFixed) Kind() Kind    { return kindSharersFixed }
+func (*GroupsConfirmed) Kind() Kind { return kindGroupsConfirmed }
+func (*GroupsCounted) Kind() Kind   { return kindGroupsCounted }
+func (*RoundVoid) Kind() Kind       { return kindRoundVoid }

@@ -567,7 +567,7 @@ func TestEachKindHasARule(t *testing.T) {
 			continue
 		}
 		h, err := replay(encoded([]Record{found(t, 1, "a").genesis, kinds[k].blank()}))
-		if h.genesis == nil || err == nil && k != KindJobSubmitted && k != KindPersonRevoked {
+		if h.genesis == nil || err == nil && k != KindJobSubmitted && k != kindPersonRevoked {
 			t.Errorf("%v: %v", k, err)
 		}
 	}

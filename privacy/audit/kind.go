@@ -8,127 +8,127 @@ type Kind uint64
 // Kinds of records.
 const (
 	KindGenesis Kind = iota + 1
-	KindEpochAnnounced
-	KindTokenCreated
-	KindEnrolled
+	kindEpochAnnounced
+	kindTokenCreated
+	kindEnrolled
 	KindJobSubmitted
 	KindRoundOpened
-	KindBatchAccepted
-	KindRoundCut
-	KindCharged
+	kindBatchAccepted
+	kindRoundCut
+	kindCharged
 	KindRoundClosed
-	KindRoundAbandoned
+	kindRoundAbandoned
 	KindReleased
-	KindIncident
+	kindIncident
 	KindJobEnded
-	KindTokenRevoked
-	KindNodeRevoked
-	KindPersonRevoked
-	KindJoinRequested
-	KindCoordinatorApproved
-	KindCoordinatorRemoved
+	kindTokenRevoked
+	kindNodeRevoked
+	kindPersonRevoked
+	kindJoinRequested
+	kindCoordinatorApproved
+	kindCoordinatorRemoved
 	KindJobControlled
-	KindRootRotated
-	KindCoordinatorRenewed
-	KindOfficerAdmitted
+	kindRootRotated
+	kindCoordinatorRenewed
+	kindOfficerAdmitted
 	KindRestored
-	KindRolledOut
+	kindRolledOut
 	KindStartModel
 	KindJobTerms
 	KindDecision
-	KindOfficerRequired
-	KindWrittenOff
+	kindOfficerRequired
+	kindWrittenOff
 	KindDated
-	KindReleaseDeleted
-	KindProtocolAdopted
-	KindBaseline
-	KindGroupsFixed
-	KindSharersFixed
-	KindGroupsConfirmed
-	KindGroupsCounted
-	KindRoundVoid
-	KindRoundSteps
+	kindReleaseDeleted
+	kindProtocolAdopted
+	kindBaseline
+	kindGroupsFixed
+	kindSharersFixed
+	kindGroupsConfirmed
+	kindGroupsCounted
+	kindRoundVoid
+	kindRoundSteps
 	KindActed
-	KindHolder
+	kindHolder
 )
 
 // Kinds of records for erasure and recall orders.
 const (
-	KindOrder Kind = iota + 45
-	KindOrdersConfirmed
+	kindOrder Kind = iota + 45
+	kindOrdersConfirmed
 )
 
 // kinds is the table of record kinds. To add a kind, add a constant above, a type that implements
 // Record, and a row here.
 var kinds = [...]recordKind{
 	KindGenesis:             kindOf("genesis", (*history).applyGenesis),
-	KindEpochAnnounced:      kindOf("epoch announced", (*history).announceEpoch),
-	KindTokenCreated:        kindOf("token created", (*history).createToken),
-	KindEnrolled:            kindOf("enrolled", (*history).enrol),
+	kindEpochAnnounced:      kindOf("epoch announced", (*history).announceEpoch),
+	kindTokenCreated:        kindOf("token created", (*history).createToken),
+	kindEnrolled:            kindOf("enrolled", (*history).enrol),
 	KindJobSubmitted:        kindOf("job submitted", (*history).submit),
 	KindRoundOpened:         kindOf("round opened", (*history).open),
-	KindBatchAccepted:       kindOf("batch accepted", (*history).accept),
-	KindRoundCut:            kindOf("round cut", (*history).cut),
-	KindCharged:             kindOf("charged", (*history).charge),
+	kindBatchAccepted:       kindOf("batch accepted", (*history).accept),
+	kindRoundCut:            kindOf("round cut", (*history).cut),
+	kindCharged:             kindOf("charged", (*history).charge),
 	KindRoundClosed:         kindOf("round closed", (*history).close),
-	KindRoundAbandoned:      kindOf("round abandoned", (*history).abandon),
+	kindRoundAbandoned:      kindOf("round abandoned", (*history).abandon),
 	KindReleased:            kindOf("released", (*history).release),
-	KindIncident:            kindOf("incident", (*history).incident),
+	kindIncident:            kindOf("incident", (*history).incident),
 	KindJobEnded:            kindOf("job ended", (*history).endJob),
-	KindTokenRevoked:        kindOf("token revoked", (*history).revokeToken),
-	KindSucceeded:           kindOf("succeeded", (*history).succeed),
-	KindNodeRevoked:         kindOf("node revoked", (*history).revokeNode),
-	KindPersonRevoked:       kindOf("person revoked", (*history).revokePerson),
-	KindJoinRequested:       kindOf("join requested", (*history).requestJoin),
-	KindCoordinatorApproved: kindOf("coordinator approved", (*history).approve),
-	KindCoordinatorRemoved:  kindOf("coordinator removed", (*history).remove),
+	kindTokenRevoked:        kindOf("token revoked", (*history).revokeToken),
+	kindSucceeded:           kindOf("succeeded", (*history).succeed),
+	kindNodeRevoked:         kindOf("node revoked", (*history).revokeNode),
+	kindPersonRevoked:       kindOf("person revoked", (*history).revokePerson),
+	kindJoinRequested:       kindOf("join requested", (*history).requestJoin),
+	kindCoordinatorApproved: kindOf("coordinator approved", (*history).approve),
+	kindCoordinatorRemoved:  kindOf("coordinator removed", (*history).remove),
 	KindJobControlled:       kindOf("job controlled", (*history).control),
-	KindRootRotated:         kindOf("root rotated", (*history).rotateRoot),
-	KindCoordinatorRenewed:  kindOf("coordinator renewed", (*history).renew),
-	KindOfficerAdmitted:     kindOf("officer admitted", (*history).admitOfficer),
+	kindRootRotated:         kindOf("root rotated", (*history).rotateRoot),
+	kindCoordinatorRenewed:  kindOf("coordinator renewed", (*history).renew),
+	kindOfficerAdmitted:     kindOf("officer admitted", (*history).admitOfficer),
 	KindRestored:            kindOf("restored", (*history).restore),
-	KindRolledOut:           kindOf("rolled out", (*history).rollOut),
+	kindRolledOut:           kindOf("rolled out", (*history).rollOut),
 	KindStartModel:          kindOf("start model", (*history).startFrom),
 	KindActed:               kindOf("acted", (*history).attribute),
-	KindHolder:              kindOf("holder", (*history).nameHolder),
+	kindHolder:              kindOf("holder", (*history).nameHolder),
 	KindJobTerms:            kindOf("job terms", (*history).setTerms),
 	KindDecision:            kindOf("officer decided", (*history).decide),
-	KindOfficerRequired:     kindOf("officer required", (*history).requireOfficer),
-	KindWrittenOff:          kindOf("written off", (*history).writeOff),
+	kindOfficerRequired:     kindOf("officer required", (*history).requireOfficer),
+	kindWrittenOff:          kindOf("written off", (*history).writeOff),
 	KindDated:               kindOf("dated", (*history).date),
-	KindReleaseDeleted:      kindOf("release deleted", (*history).deleteRelease),
-	KindProtocolAdopted:     kindOf("protocol adopted", (*history).adopt),
-	KindBaseline:            kindOf("baseline", (*history).setBaseline),
-	KindGroupsFixed:         kindOf("groups fixed", (*history).fixGroups),
-	KindSharersFixed:        kindOf("sharers fixed", (*history).fixSharers),
-	KindGroupsConfirmed:     kindOf("groups confirmed", (*history).confirmGroups),
-	KindGroupsCounted:       kindOf("groups counted", (*history).countGroups),
-	KindRoundVoid:           kindOf("round void", (*history).void),
-	KindRoundSteps:          kindOf("round steps", (*history).setSteps),
+	kindReleaseDeleted:      kindOf("release deleted", (*history).deleteRelease),
+	kindProtocolAdopted:     kindOf("protocol adopted", (*history).adopt),
+	kindBaseline:            kindOf("baseline", (*history).setBaseline),
+	kindGroupsFixed:         kindOf("groups fixed", (*history).fixGroups),
+	kindSharersFixed:        kindOf("sharers fixed", (*history).fixSharers),
+	kindGroupsConfirmed:     kindOf("groups confirmed", (*history).confirmGroups),
+	kindGroupsCounted:       kindOf("groups counted", (*history).countGroups),
+	kindRoundVoid:           kindOf("round void", (*history).void),
+	kindRoundSteps:          kindOf("round steps", (*history).setSteps),
 
 	KindWeights: kindOf("weights", (*history).recordWeights),
 
-	KindCoordinatorMoved: kindOf("coordinator moved", (*history).move),
+	kindCoordinatorMoved: kindOf("coordinator moved", (*history).move),
 
-	KindRunPlanned: kindOf("run planned", (*history).planRun),
+	kindRunPlanned: kindOf("run planned", (*history).planRun),
 
-	KindOrder:           kindOf("order given", (*history).order),
-	KindOrdersConfirmed: kindOf("orders confirmed", (*history).confirmOrders),
+	kindOrder:           kindOf("order given", (*history).order),
+	kindOrdersConfirmed: kindOf("orders confirmed", (*history).confirmOrders),
 
 	KindJobUpdated:    kindOf("job updated", (*history).update),
 	KindUpdateSettled: kindOf("update settled", (*history).settleUpdate),
 
-	KindSchemaExtended: kindOf("schema extended", (*history).extendSchema),
+	kindSchemaExtended: kindOf("schema extended", (*history).extendSchema),
 
-	KindAdmitted: kindOf("devices admitted", (*history).admit),
-	KindSumAdded: kindOf("sum added", (*history).addSum),
+	kindAdmitted: kindOf("devices admitted", (*history).admit),
+	kindSumAdded: kindOf("sum added", (*history).addSum),
 
-	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
+	kindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 
-	KindDevicesExpired: kindOf("devices expired", (*history).expireDevices),
+	kindDevicesExpired: kindOf("devices expired", (*history).expireDevices),
 
-	KindRowsMoved:     kindOf("rows moved", (*history).moveRows),
-	KindRowsDestroyed: kindOf("rows destroyed", (*history).destroyRows),
+	kindRowsMoved:     kindOf("rows moved", (*history).moveRows),
+	kindRowsDestroyed: kindOf("rows destroyed", (*history).destroyRows),
 	KindKeyReplaced:   kindOf("key replaced", (*history).replaceKey),
 }
 
@@ -163,37 +163,37 @@ func (k Kind) String() string {
 
 // Kind returns the kind of the record, as do the Kind methods below.
 func (*Genesis) Kind() Kind             { return KindGenesis }
-func (*EpochAnnounced) Kind() Kind      { return KindEpochAnnounced }
-func (*TokenCreated) Kind() Kind        { return KindTokenCreated }
-func (*Enrolled) Kind() Kind            { return KindEnrolled }
+func (*EpochAnnounced) Kind() Kind      { return kindEpochAnnounced }
+func (*TokenCreated) Kind() Kind        { return kindTokenCreated }
+func (*Enrolled) Kind() Kind            { return kindEnrolled }
 func (*JobSubmitted) Kind() Kind        { return KindJobSubmitted }
 func (*RoundOpened) Kind() Kind         { return KindRoundOpened }
-func (*BatchAccepted) Kind() Kind       { return KindBatchAccepted }
-func (*RoundCut) Kind() Kind            { return KindRoundCut }
-func (*Charged) Kind() Kind             { return KindCharged }
+func (*BatchAccepted) Kind() Kind       { return kindBatchAccepted }
+func (*RoundCut) Kind() Kind            { return kindRoundCut }
+func (*Charged) Kind() Kind             { return kindCharged }
 func (*RoundClosed) Kind() Kind         { return KindRoundClosed }
-func (*RoundAbandoned) Kind() Kind      { return KindRoundAbandoned }
+func (*RoundAbandoned) Kind() Kind      { return kindRoundAbandoned }
 func (*Released) Kind() Kind            { return KindReleased }
-func (*Incident) Kind() Kind            { return KindIncident }
+func (*Incident) Kind() Kind            { return kindIncident }
 func (*JobEnded) Kind() Kind            { return KindJobEnded }
-func (*TokenRevoked) Kind() Kind        { return KindTokenRevoked }
-func (*NodeRevoked) Kind() Kind         { return KindNodeRevoked }
-func (*PersonRevoked) Kind() Kind       { return KindPersonRevoked }
-func (*JoinRequested) Kind() Kind       { return KindJoinRequested }
-func (*CoordinatorApproved) Kind() Kind { return KindCoordinatorApproved }
-func (*CoordinatorRemoved) Kind() Kind  { return KindCoordinatorRemoved }
+func (*TokenRevoked) Kind() Kind        { return kindTokenRevoked }
+func (*NodeRevoked) Kind() Kind         { return kindNodeRevoked }
+func (*PersonRevoked) Kind() Kind       { return kindPersonRevoked }
+func (*JoinRequested) Kind() Kind       { return kindJoinRequested }
+func (*CoordinatorApproved) Kind() Kind { return kindCoordinatorApproved }
+func (*CoordinatorRemoved) Kind() Kind  { return kindCoordinatorRemoved }
 func (*JobControlled) Kind() Kind       { return KindJobControlled }
-func (*RootRotated) Kind() Kind         { return KindRootRotated }
-func (*CoordinatorRenewed) Kind() Kind  { return KindCoordinatorRenewed }
-func (*OfficerAdmitted) Kind() Kind     { return KindOfficerAdmitted }
+func (*RootRotated) Kind() Kind         { return kindRootRotated }
+func (*CoordinatorRenewed) Kind() Kind  { return kindCoordinatorRenewed }
+func (*OfficerAdmitted) Kind() Kind     { return kindOfficerAdmitted }
 func (*Restored) Kind() Kind            { return KindRestored }
-func (*RolledOut) Kind() Kind           { return KindRolledOut }
+func (*RolledOut) Kind() Kind           { return kindRolledOut }
 func (*StartModel) Kind() Kind          { return KindStartModel }
 func (*JobTerms) Kind() Kind            { return KindJobTerms }
 func (*Decision) Kind() Kind            { return KindDecision }
-func (*OfficerRequired) Kind() Kind     { return KindOfficerRequired }
-func (*WrittenOff) Kind() Kind          { return KindWrittenOff }
+func (*OfficerRequired) Kind() Kind     { return kindOfficerRequired }
+func (*WrittenOff) Kind() Kind          { return kindWrittenOff }
 func (*Dated) Kind() Kind               { return KindDated }
-func (*ReleaseDeleted) Kind() Kind      { return KindReleaseDeleted }
-func (*ProtocolAdopted) Kind() Kind     { return KindProtocolAdopted }
-func (*Baseline) Kind() Kind            { return KindBaseline }
+func (*ReleaseDeleted) Kind() Kind      { return kindReleaseDeleted }
+func (*ProtocolAdopted) Kind() Kind     { return kindProtocolAdopted }
+func (*Baseline) Kind() Kind            { return kindBaseline }

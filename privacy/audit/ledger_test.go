@@ -274,7 +274,7 @@ func newPrivateLog(t *testing.T, epsilon float64, before ...Record) *privateLog 
 	d.SetCap(epsilon, 1e-5)
 	d.Sign(olga)
 	all := f.story()
-	enrolled := slices.IndexFunc(all, func(r Record) bool { return r.Kind() == KindIncident })
+	enrolled := slices.IndexFunc(all, func(r Record) bool { return r.Kind() == kindIncident })
 	return &privateLog{f, slices.Concat(all[:enrolled], before, []Record{d})}
 }
 

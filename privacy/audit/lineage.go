@@ -297,9 +297,9 @@ type Training struct {
 	// Origin is the earlier release or round with the same weights as the job's initial file. It is
 	// nil if none is known.
 	Origin *Origin
-	// Doubtful is true if the log cannot show whether the job's initial file is a copy of an
+	// Uncertain is true if the log cannot show whether the job's initial file is a copy of an
 	// earlier model. This happens when the log lacks the digests needed to compare their weights.
-	Doubtful bool
+	Uncertain bool
 }
 
 // Trainings returns the contribution of each job to a release, starting with the release's own job.
@@ -309,7 +309,7 @@ func (l *Lineage) Trainings(r *Released) (all []Training) {
 		for ; a != nil && t.Start == nil; a = a.parent {
 			t.From, t.Start, t.Origin = a.day, a.given, a.origin
 			for range l.mayBeCopyOf(a) {
-				t.Doubtful = true
+				t.Uncertain = true
 				break
 			}
 			if a.given == nil {
@@ -348,11 +348,11 @@ func (l *Lineage) LearntFrom(node string) []Learnt { return l.Taught(node).Relea
 // data.
 type Taught struct {
 	Releases []Learnt
-	// Doubtful lists the releases that may have been trained on the node's data. Each derives from
+	// Uncertain lists the releases that may have been trained on the node's data. Each derives from
 	// an operator-supplied model file, which may be a copy of an earlier model that the node helped
 	// to train. In each entry, the Jobs field holds the node's contributions to such earlier
 	// models.
-	Doubtful []Learnt
+	Uncertain []Learnt
 
 	lineage *Lineage
 	jobs    map[*ancestor]map[string]Contribution
@@ -384,7 +384,7 @@ func (l *Lineage) Taught(node string) Taught {
 			t.Releases = append(t.Releases, Learnt{r, t.jobs[a]})
 		}
 		if a != nil && len(possible[a.root]) > 0 {
-			t.Doubtful = append(t.Doubtful, Learnt{r, possible[a.root]})
+			t.Uncertain = append(t.Uncertain, Learnt{r, possible[a.root]})
 		}
 	}
 	return t

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/job/mechanism"
 )
 
 // maskedStory returns the history of a masked job with the nodes a to h, each of weight 1, in fixed
@@ -16,7 +18,7 @@ func (f *federation) maskedStory() *tale {
 		s.add(&Enrolled{string(node), slices.Repeat([]byte{byte(node)}, ed25519.PublicKeySize), "t"})
 	}
 	s.add(&JobSubmitted{"j", dig(1)}, &JobTerms{Job: "j", Spec: dig(1), MinimumCohort: 3,
-		Privacy: Unprotected, Masks: Masks{2, 1}, FixedGroups: true})
+		Privacy: mechanism.None, Masks: Masks{2, 1}, FixedGroups: true})
 	s.add(f.maskedRound(0, 1)...)
 	s.add(&GroupsCounted{"j", 0, 1, []uint32{1, 2}, nil, nil}, &RoundClosed{Job: "j", Attempt: 1,
 		Count: 6, Weight: 6, Sum: dig(3), Model: made(0), Statistics: dig(5)})

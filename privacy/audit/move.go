@@ -2,8 +2,8 @@ package audit
 
 import "fmt"
 
-// KindCoordinatorMoved is the kind of a CoordinatorMoved record.
-const KindCoordinatorMoved Kind = 61
+// kindCoordinatorMoved is the kind of a CoordinatorMoved record.
+const kindCoordinatorMoved Kind = 61
 
 // CoordinatorMoved changes the address of a federation's only coordinator. The coordinator keeps
 // its keys and certificates.
@@ -12,8 +12,8 @@ type CoordinatorMoved struct {
 	TimeMS        int64
 }
 
-// Kind returns KindCoordinatorMoved.
-func (*CoordinatorMoved) Kind() Kind { return KindCoordinatorMoved }
+// Kind returns kindCoordinatorMoved.
+func (*CoordinatorMoved) Kind() Kind { return kindCoordinatorMoved }
 
 func (r *CoordinatorMoved) visit(v visitor) {
 	v.str(&r.Name)

@@ -10,8 +10,8 @@ import (
 
 // Kinds of records about the rows on a node's old machine.
 const (
-	KindRowsMoved Kind = iota + 90
-	KindRowsDestroyed
+	kindRowsMoved Kind = iota + 90
+	kindRowsDestroyed
 )
 
 const domainDestruction = "choir/destruction/v1"
@@ -20,8 +20,8 @@ const domainDestruction = "choir/destruction/v1"
 // have it from protocol version 6 on, because older nodes could not sign a RowsDestroyed.
 type RowsMoved struct{ Node, Successor string }
 
-// Kind returns KindRowsMoved.
-func (*RowsMoved) Kind() Kind { return KindRowsMoved }
+// Kind returns kindRowsMoved.
+func (*RowsMoved) Kind() Kind { return kindRowsMoved }
 
 func (r *RowsMoved) visit(v visitor) {
 	v.str(&r.Node)
@@ -55,8 +55,8 @@ type RowsDestroyed struct {
 	Signature     []byte
 }
 
-// Kind returns KindRowsDestroyed.
-func (*RowsDestroyed) Kind() Kind { return KindRowsDestroyed }
+// Kind returns kindRowsDestroyed.
+func (*RowsDestroyed) Kind() Kind { return kindRowsDestroyed }
 
 func (r *RowsDestroyed) visit(v visitor) {
 	r.statement(v)

@@ -65,8 +65,8 @@ type Order struct {
 	Signature []byte
 }
 
-// Kind returns KindOrder.
-func (*Order) Kind() Kind { return KindOrder }
+// Kind returns kindOrder.
+func (*Order) Kind() Kind { return kindOrder }
 
 func (r *Order) visit(v visitor) {
 	r.statement(v)

@@ -58,7 +58,7 @@ func TestProofIsOfWhatAMajoritySigned(t *testing.T) {
 		}, "signature of b: signature is invalid"},
 		{"signed as a roster", func(p *Proof, _ *Roster) {
 			for i, s := range p.Head.Signatures {
-				p.Head.Signatures[i].Signature = seal.Sign(f.keys[s.Signer], DomainRoster, p.Head.Message())
+				p.Head.Signatures[i].Signature = seal.Sign(f.keys[s.Signer], domainRoster, p.Head.Message())
 			}
 		}, "signature of a: signature is invalid"},
 		{"a minority of a larger roster", func(_ *Proof, r *Roster) {

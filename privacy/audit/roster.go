@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// DomainRoster is the domain separation string for signatures over rosters.
-const DomainRoster = "choir/roster/v1"
+// domainRoster is the domain separation string for signatures over rosters.
+const domainRoster = "choir/roster/v1"
 
 // Roster is the list of current coordinators, signed by a majority of them. A certificate from the
 // root shows only that its holder was a coordinator at some time. The roster shows who is a
@@ -50,7 +50,7 @@ func (r *Roster) visit(v visitor) {
 
 // Sign returns a coordinator's signature over the roster.
 func (r Roster) Sign(name string, key ed25519.PrivateKey) Signature {
-	return Signature{Signer: name, Signature: seal.Sign(key, DomainRoster, r.Message())}
+	return Signature{Signer: name, Signature: seal.Sign(key, domainRoster, r.Message())}
 }
 
 // Encode returns the roster's canonical encoding.
@@ -103,7 +103,7 @@ func (r Roster) Verify(root *x509.Certificate, now time.Time) error {
 	}
 	message := r.Message()
 	for _, sig := range r.Signatures {
-		if err := r.checkSigner(sig, DomainRoster, message, root, now); err != nil {
+		if err := r.checkSigner(sig, domainRoster, message, root, now); err != nil {
 			return fmt.Errorf("roster: signature of %s: %w", sig.Signer, err)
 		}
 	}

@@ -36,7 +36,7 @@ func (l RosterLink) Follows(held Roster) bool {
 	}
 	message, signers := l.Roster.Message(), 0
 	for _, c := range held.Coordinators {
-		if c.signed(DomainRoster, message, l.Roster.SignatureOf(c.Name)) || l.dropsOnly(held, c.Name) &&
+		if c.signed(domainRoster, message, l.Roster.SignatureOf(c.Name)) || l.dropsOnly(held, c.Name) &&
 			held.Resigned(c.Name, l.Resignation) {
 			signers++
 		}
@@ -67,7 +67,7 @@ func (r Roster) SignatureOf(name string) []byte {
 // Accepts reports whether s is a valid signature over the roster by one of its coordinators.
 func (r Roster) Accepts(s Signature) bool {
 	c, _ := r.Find(s.Signer)
-	return c.signed(DomainRoster, r.Message(), s.Signature)
+	return c.signed(domainRoster, r.Message(), s.Signature)
 }
 
 // Resign returns a signature with which a coordinator consents to its own removal from this roster.

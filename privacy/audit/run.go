@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// KindRunPlanned is the kind of RunPlanned.
-const KindRunPlanned Kind = 70
+// kindRunPlanned is the kind of RunPlanned.
+const kindRunPlanned Kind = 70
 
-// MostTrials is the maximum number of trials that may follow an ordinary run of a recurring job.
-const MostTrials = 2
+// MaxTrials is the maximum number of trials that may follow an ordinary run of a recurring job.
+const MaxTrials = 2
 
 // RunPlanned records how a recurring job trains in the run that has just started: which rows it
 // reads, and whether it starts from scratch. The record also resets the strategy state. By default,
@@ -43,8 +43,8 @@ type Window struct {
 	Newest uint32 // fraction of the rows to select, in millionths
 }
 
-// Kind returns KindRunPlanned.
-func (*RunPlanned) Kind() Kind { return KindRunPlanned }
+// Kind returns kindRunPlanned.
+func (*RunPlanned) Kind() Kind { return kindRunPlanned }
 
 func (r *RunPlanned) visit(v visitor) {
 	v.str(&r.Job)
@@ -82,8 +82,8 @@ func (h *history) planRun(r *RunPlanned) error {
 		err = errors.New("the plan takes its initial weights from a model other than the job's")
 	case r.Anew && !j.terms.MayRenew() && (j.hasStatistics || j.hasStartModel):
 		err = errors.New("the run starts from scratch, but the job's terms do not allow new statistics")
-	case r.Trial && j.trials >= MostTrials:
-		err = fmt.Errorf("there are more than %d consecutive trials", MostTrials)
+	case r.Trial && j.trials >= MaxTrials:
+		err = fmt.Errorf("there are more than %d consecutive trials", MaxTrials)
 	case j.terms.Protects() && (r.Trial || r.Train != Window{} || r.Judge != Window{}):
 		err = errors.New("a private job cannot run trials or restrict a run to the newest rows")
 	}

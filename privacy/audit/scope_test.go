@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/seal"
 )
 
@@ -87,7 +88,7 @@ func TestRoundsKeepToTheTerms(t *testing.T) {
 		},
 	} {
 		s := &tale{f.story()}
-		terms := &JobTerms{Job: "j", Spec: dig(1), Rounds: 1, Privacy: Unprotected,
+		terms := &JobTerms{Job: "j", Spec: dig(1), Rounds: 1, Privacy: mechanism.None,
 			MinimumCohort: nth[*RoundOpened](s, 0).MinimumCohort, Scope: Scope{Model: "model"}}
 		s.insertAfter(nth[*JobSubmitted](s, 0), terms)
 		change(s, terms)

@@ -19,8 +19,8 @@ type RoundSteps struct {
 	Steps []int64
 }
 
-// Kind returns KindRoundSteps.
-func (*RoundSteps) Kind() Kind { return KindRoundSteps }
+// Kind returns kindRoundSteps.
+func (*RoundSteps) Kind() Kind { return kindRoundSteps }
 
 func (r *RoundSteps) visit(v visitor) {
 	visitAttempt(v, &r.Job, &r.Round, &r.Attempt)

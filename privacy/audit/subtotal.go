@@ -2,8 +2,8 @@ package audit
 
 import "slices"
 
-// KindSumAdded is the kind of SumAdded records.
-const KindSumAdded Kind = 85
+// kindSumAdded is the kind of SumAdded records.
+const kindSumAdded Kind = 85
 
 // SumAdded precedes RoundClosed in the statistics and evaluation rounds of a masked device job. Few
 // devices are online together, so such a round adds up the sums of several attempts. Each device
@@ -18,8 +18,8 @@ type SumAdded struct {
 	Partial bool
 }
 
-// Kind returns KindSumAdded.
-func (*SumAdded) Kind() Kind { return KindSumAdded }
+// Kind returns kindSumAdded.
+func (*SumAdded) Kind() Kind { return kindSumAdded }
 
 func (r *SumAdded) visit(v visitor) {
 	visitAttempt(v, &r.Job, &r.Round, &r.Attempt)

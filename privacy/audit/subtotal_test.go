@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol/device"
 )
 
@@ -22,7 +23,7 @@ func (f *federation) addedStory() *tale {
 	}
 	slices.Sort(names)
 	s.add(&JobSubmitted{"j", dig(1)}, &JobTerms{Job: "j", Spec: dig(1), MinimumCohort: 3,
-		Privacy: Unprotected, Masks: Masks{2, 1}, Scope: Scope{Model: "m", Devices: true}})
+		Privacy: mechanism.None, Masks: Masks{2, 1}, Scope: Scope{Model: "m", Devices: true}})
 	s.add(f.maskedRound(0, 1)...)
 	s.add(&GroupsCounted{"j", 0, 1, []uint32{1, 2}, nil, nil}, &SumAdded{"j", 0, 1, 0, true},
 		&RoundClosed{Job: "j", Attempt: 1, Count: 6, Weight: 6, Sum: dig(3)})

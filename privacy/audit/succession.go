@@ -45,11 +45,11 @@ const (
 
 const domainFinal = "choir/final-ledger/v1"
 
-// KindSucceeded is the record kind of the type [Succeeded].
-const KindSucceeded Kind = 56
+// kindSucceeded is the record kind of the type [Succeeded].
+const kindSucceeded Kind = 56
 
-// Kind returns KindSucceeded.
-func (*Succeeded) Kind() Kind { return KindSucceeded }
+// Kind returns kindSucceeded.
+func (*Succeeded) Kind() Kind { return kindSucceeded }
 
 func (r *Succeeded) visit(v visitor) {
 	v.str(&r.Node)

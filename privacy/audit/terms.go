@@ -14,13 +14,6 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Unprotected is the value of JobTerms.Privacy for a job without differential privacy.
-const Unprotected = mechanism.None
-
-// UncoveredStart is the warning to show for a private job that starts from an existing model. The
-// job's privacy guarantee does not cover that initial model.
-const UncoveredStart = mechanism.WarmStartCaveat
-
 // JobTerms records a job's purpose, its privacy protection and its privacy cost. An officer
 // approves these terms, and only a JobUpdated record can replace them. Jobs from before protocol
 // version 2 have no terms and no privacy protection.
@@ -126,7 +119,7 @@ func (r *JobTerms) MayRenew() bool {
 func (r *JobTerms) IsQuery() bool { return r != nil && r.Scope.Question != "" }
 
 // Protects reports whether the job uses differential privacy. r may be nil.
-func (r *JobTerms) Protects() bool { return r != nil && r.Privacy != Unprotected }
+func (r *JobTerms) Protects() bool { return r != nil && r.Privacy != mechanism.None }
 
 // Digest returns the SHA-256 that identifies the terms in a Decision. It returns zero if r is nil.
 func (r *JobTerms) Digest() [32]byte {
@@ -167,11 +160,6 @@ func (r *JobTerms) String() string {
 	}
 	return text
 }
-
-// Unit returns a description of a private job's privacy unit, which is the piece of data that its
-// epsilon protects. p holds the job's privacy settings; its type is also available as
-// fedavg.Privacy.
-func Unit(p mechanism.Privacy) string { return mechanism.Unit(p) }
 
 // Check validates the secure aggregation thresholds and the privacy costs. It uses only integer
 // arithmetic; checkPrices makes the remaining checks.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
@@ -85,7 +86,7 @@ func TestVerifyHoldsRequiredMasks(t *testing.T) {
 		submitted, opened := nth[*JobSubmitted](s, 0), nth[*RoundOpened](s, 0)
 		s.records = s.records[:slices.Index(s.records, Record(opened))+1]
 		s.insertAfter(submitted, &JobTerms{Job: submitted.Job, Spec: submitted.Spec,
-			MinimumCohort: opened.MinimumCohort, Privacy: Unprotected, Masks: c.job})
+			MinimumCohort: opened.MinimumCohort, Privacy: mechanism.None, Masks: c.job})
 		for _, r := range c.before {
 			s.insertBefore(opened, r)
 		}
@@ -120,7 +121,7 @@ func TestVerifyHoldsRulesOfQueries(t *testing.T) {
 		submitted, closed := nth[*JobSubmitted](s, 0), nth[*RoundClosed](s, 0)
 		s.records, closed.Model = s.records[:slices.Index(s.records, Record(closed))+1], [32]byte{}
 		s.insertAfter(submitted, &JobTerms{Job: submitted.Job, Spec: submitted.Spec,
-			MinimumCohort: nth[*RoundOpened](s, 0).MinimumCohort, Privacy: Unprotected,
+			MinimumCohort: nth[*RoundOpened](s, 0).MinimumCohort, Privacy: mechanism.None,
 			Scope: Scope{Table: "orders", Question: "count of rows"}})
 		change(s)
 		_, got := failed(f.verify(f.bundle(s.records)))

@@ -3,11 +3,13 @@ package audit
 import (
 	"strings"
 	"testing"
+
+	"choir.example/internal/job/mechanism"
 )
 
 func recurringTerms() *JobTerms {
 	return &JobTerms{Job: "j", Spec: dig(1), Purpose: "returns", Rounds: 3, MinimumCohort: 3,
-		Privacy: Unprotected, Masks: Masks{3, 1}, Scope: Scope{Model: "m", Table: "t", Label: "y",
+		Privacy: mechanism.None, Masks: Masks{3, 1}, Scope: Scope{Model: "m", Table: "t", Label: "y",
 			Columns: []string{"a", "b"}, Goal: 10, EveryMS: dayMS, EveryRounds: 3}}
 }
 

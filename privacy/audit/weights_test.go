@@ -109,7 +109,7 @@ func TestReachKnowsAModelByItsWeights(t *testing.T) {
 			descendants = append(descendants, strings.TrimSuffix(fmt.Sprint(text, "/", d.Round), "/0"))
 		}
 		got := []string{modelsOf(reach.Copies, itself), strings.Join(descendants, " "),
-			modelsOf(reach.Doubtful, itself), fmt.Sprint(reach.Jobs)}
+			modelsOf(reach.Uncertain, itself), fmt.Sprint(reach.Jobs)}
 		if want := []string{c.copies, c.descendants, c.doubtful, c.jobs}; !slices.Equal(got, want) {
 			t.Errorf("%s without the weights of %v:\n got %q\nwant %q", c.model, c.unknownWeights, got, want)
 		}
@@ -136,7 +136,7 @@ func TestLineageOfCopies(t *testing.T) {
 				text += fmt.Sprintf(": round %d of %s", o.Round, o.Job)
 			}
 			got = append(got, text)
-			if x.Doubtful {
+			if x.Uncertain {
 				t.Errorf("%s is in doubt", text)
 			}
 		}
@@ -146,16 +146,16 @@ func TestLineageOfCopies(t *testing.T) {
 	}
 	taught := l.Taught("a")
 	const all = "shop web small tiny early late child bare rows"
-	if got := modelsOf(taught.Releases, learner); got != all || len(taught.Doubtful) > 0 ||
+	if got := modelsOf(taught.Releases, learner); got != all || len(taught.Uncertain) > 0 ||
 		taught.Model("shop", [32]byte{3})["shop"].Round != 3 {
-		t.Errorf("%s have learnt from a, and %v may have", got, taught.Doubtful)
+		t.Errorf("%s have learnt from a, and %v may have", got, taught.Uncertain)
 	}
 
 	unknownWeights := LineageOf(tellOfCopies(3))
 	stranger := unknownWeights.Trainings(unknownWeights.Releases[len(unknownWeights.Releases)-1])[0]
-	got := modelsOf(unknownWeights.Taught("a").Doubtful, learner)
-	if got != "late bare stranger" || !stranger.Doubtful ||
-		len(unknownWeights.Taught("b").Doubtful) > 0 {
+	got := modelsOf(unknownWeights.Taught("a").Uncertain, learner)
+	if got != "late bare stranger" || !stranger.Uncertain ||
+		len(unknownWeights.Taught("b").Uncertain) > 0 {
 		t.Errorf("%s may have learnt from a; %+v", got, stranger)
 	}
 }
@@ -165,12 +165,12 @@ func TestWeightsThatComeLater(t *testing.T) {
 	isWeights := func(r Record) bool { return r.Kind() == KindWeights }
 	old := slices.DeleteFunc(tellOfCopies(), isWeights)
 	reach := ReachOf(old, "shop", 1)
-	if len(reach.Copies) != 1 || !strings.HasPrefix(modelsOf(reach.Doubtful, itself), "web small") {
+	if len(reach.Copies) != 1 || !strings.HasPrefix(modelsOf(reach.Uncertain, itself), "web small") {
 		t.Errorf("without weights: %+v", reach)
 	}
 	upgraded := append(old,
 		slices.DeleteFunc(tellOfCopies(), func(r Record) bool { return !isWeights(r) })...)
-	if reach = ReachOf(upgraded, "shop", 1); len(reach.Copies) != 4 || len(reach.Doubtful) > 0 {
+	if reach = ReachOf(upgraded, "shop", 1); len(reach.Copies) != 4 || len(reach.Uncertain) > 0 {
 		t.Errorf("with weights: %+v", reach)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// KindWithdrawn is the kind of a Withdrawn record.
-const KindWithdrawn Kind = 48
+// kindWithdrawn is the kind of a Withdrawn record.
+const kindWithdrawn Kind = 48
 
 const domainWithdrawal = "choir/withdrawal/v1"
 
@@ -26,8 +26,8 @@ type Withdrawn struct {
 	Signature     []byte
 }
 
-// Kind returns KindWithdrawn.
-func (*Withdrawn) Kind() Kind { return KindWithdrawn }
+// Kind returns kindWithdrawn.
+func (*Withdrawn) Kind() Kind { return kindWithdrawn }
 
 func (r *Withdrawn) visit(v visitor) {
 	r.statement(v)

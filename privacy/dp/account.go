@@ -138,10 +138,10 @@ func (a Account) Most() Price {
 }
 
 // cost returns the privacy cost of n charges of c.Price at one Rényi order. It returns Infinite if
-// n equals MostCount. The counters saturate at that value, so the true number of charges is
+// n equals maxCount. The counters saturate at that value, so the true number of charges is
 // unknown.
 func (c *Charge) cost(order int, n int64) int64 {
-	if n == MostCount {
+	if n == maxCount {
 		return Infinite
 	}
 	return times(c.Price[order], n)
@@ -209,7 +209,7 @@ func (a Account) Periods(delta float64) (periods []Period) {
 	}
 	days, convert := a.changeDays(Window{}), converter(delta)
 	for i, d := range days {
-		w := Window{d, MostCount}
+		w := Window{d, maxCount}
 		if i+1 < len(days) {
 			w.To = days[i+1]
 		}

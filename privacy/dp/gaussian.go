@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// MaxDeviation is the largest standard deviation that AddGaussian accepts.
-const MaxDeviation int64 = 1 << 31
+// maxDeviation is the largest standard deviation that AddGaussian accepts.
+const maxDeviation int64 = 1 << 31
 
 // AddGaussian adds independent integer noise to each element of v. The probability of the noise
 // value x is exactly proportional to exp(-x²/(2 deviation²)), and the tails are not truncated. This
@@ -17,10 +17,10 @@ const MaxDeviation int64 = 1 << 31
 // The noise does not depend on v. However, the time needed to draw a sample depends on the sample's
 // value, so do not let an adversary time individual samples.
 //
-// AddGaussian panics unless `deviation` is between 1 and MaxDeviation. Using a different deviation
+// AddGaussian panics unless `deviation` is between 1 and maxDeviation. Using a different deviation
 // instead would invalidate the privacy accounting.
 func (s *Source) AddGaussian(v []int64, deviation int64) {
-	if deviation < 1 || deviation > MaxDeviation {
+	if deviation < 1 || deviation > maxDeviation {
 		panic(fmt.Sprintf("dp: deviation is %d; expected 1 to 2^31", deviation))
 	}
 	if s.cover == nil || s.cover.curve != gaussianCurve(deviation) {

@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-var deviations = []int64{1, 2, 3, 10, 127, 128, 1 << 21, 3_628_073, MaxDeviation}
+var deviations = []int64{1, 2, 3, 10, 127, 128, 1 << 21, 3_628_073, maxDeviation}
 
 // misfit returns the chi-square statistic as a standard normal score (the Wilson-Hilferty
 // approximation).
@@ -74,7 +74,7 @@ func TestWrongSamplersDoNotFit(t *testing.T) {
 		"rounded":    {2, func(z float64) float64 { return z }},
 		"2 % narrow": {1 << 21, func(z float64) float64 { return .98 * z }},
 		"clamped":    {1 << 21, func(z float64) float64 { return min(z, 3.5) }},
-		"float32":    {MaxDeviation, func(z float64) float64 { return float64(float32(z)) }},
+		"float32":    {maxDeviation, func(z float64) float64 { return float64(float32(z)) }},
 	} {
 		between(t, name, gaussianMisfit(c.deviation, func(v []int64, deviation int64) {
 			for i := range v {
@@ -87,7 +87,7 @@ func TestWrongSamplersDoNotFit(t *testing.T) {
 // A statistical test cannot detect one misplaced cell, so this test directly checks the invariant
 // that makes the sampler exact: its cells cover the density curve.
 func TestCoverContainsTheCurve(t *testing.T) {
-	for _, deviation := range append(deviations, 63, 64, 255, MaxDeviation-1) {
+	for _, deviation := range append(deviations, 63, 64, 255, maxDeviation-1) {
 		c := newCover(gaussianCurve(deviation))
 		curve := func(x uint64) float64 { return c.curve.float(x) * float64(c.levels) }
 		stack := make([]float64, c.columns)

@@ -44,7 +44,7 @@ func (w Window) bounds() (from, to Day) {
 }
 
 // Counts holds a counter for each day, such as how often a privacy cost was charged to that day's
-// rows. Counters start at 0 and saturate at MostCount. The Raise method modifies a Counts in place,
+// rows. Counters start at 0 and saturate at maxCount. The Raise method modifies a Counts in place,
 // whereas Add and Max return a new one.
 //
 // To save memory, Counts stores only the days whose count differs from the previous day's. For
@@ -59,9 +59,9 @@ type step struct {
 	n   int32
 }
 
-// MostCount is the maximum value of a day's counter in Counts. If a counter reaches it, an Account
+// maxCount is the maximum value of a day's counter in Counts. If a counter reaches it, an Account
 // treats that day's privacy cost as Infinite.
-const MostCount = math.MaxInt32
+const maxCount = math.MaxInt32
 
 // IsZero reports whether all counts are 0.
 func (c Counts) IsZero() bool { return len(c.steps) == 0 }
@@ -107,7 +107,7 @@ func (c Counts) Runs(w Window) iter.Seq2[Window, int64] {
 func (c Counts) Clone() Counts { return Counts{slices.Clone(c.steps)} }
 
 // Add returns a copy of c with n added to each day of w. A negative n is invalid and is treated as
-// MostCount.
+// maxCount.
 func (c Counts) Add(w Window, n int64) Counts {
 	c = c.Clone()
 	c.Raise(w, n)
@@ -117,8 +117,8 @@ func (c Counts) Add(w Window, n int64) Counts {
 // Raise is like Add but modifies c in place, which avoids copying the counts of the days before w.
 // It invalidates any shallow copies of c; use Clone to make an independent copy.
 func (c *Counts) Raise(w Window, n int64) {
-	if n < 0 || n > MostCount {
-		n = MostCount
+	if n < 0 || n > maxCount {
+		n = maxCount
 	}
 	first, end := w.bounds()
 	i, j := c.after(first-1), c.after(end)
@@ -140,7 +140,7 @@ func (c *Counts) Raise(w Window, n int64) {
 // set records that the count is n from day d onwards. It does nothing if the latest count is
 // already n. Calls must be in order of day.
 func (c *Counts) set(d Day, n int64) {
-	last, now := int32(0), int32(min(n, MostCount))
+	last, now := int32(0), int32(min(n, maxCount))
 	if len(c.steps) > 0 {
 		last = c.steps[len(c.steps)-1].n
 	}

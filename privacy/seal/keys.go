@@ -47,8 +47,8 @@ const (
 	UnsealPassphrase UnsealMode = "passphrase"
 )
 
-// UnsealModes lists all modes.
-func UnsealModes() []UnsealMode {
+// unsealModes lists all modes.
+func unsealModes() []UnsealMode {
 	return []UnsealMode{UnsealFile, UnsealCredential, UnsealPassphrase}
 }
 
@@ -168,7 +168,7 @@ func (u Unseal) lock(dir string) (ageLock, error) {
 		return u.passphraseLock()
 	}
 	return ageLock{}, fmt.Errorf("open keys: unknown unseal mode %q; expected one of %q",
-		u.Mode, UnsealModes())
+		u.Mode, unsealModes())
 }
 
 func (u Unseal) passphraseLock() (ageLock, error) {

@@ -19,8 +19,8 @@ func (e *ExposedError) Error() string {
 	return fmt.Sprintf("%s is readable by other users (%s)", e.Path, e.evidence())
 }
 
-// Cure returns the command that fixes the error by restricting access to the file.
-func (e *ExposedError) Cure() string { return e.hint() }
+// Fix returns the command that fixes the error by restricting access to the file.
+func (e *ExposedError) Fix() string { return e.hint() }
 
 // OpenPrivate opens a file that only its owner can access. If root owns the file, its group may
 // also have read access. For a regular file with wider permissions, it returns an ExposedError.

@@ -47,7 +47,7 @@ func TestExposedKeysAreRefused(t *testing.T) {
 			err := c.open()
 			var exposed *ExposedError
 			if !errors.As(err, &exposed) || !strings.Contains(err.Error(),
-				path+" is readable by other users "+want) || exposed.Cure() != "chmod 600 "+path {
+				path+" is readable by other users "+want) || exposed.Fix() != "chmod 600 "+path {
 				t.Errorf("%s with mode %04o: %v", c.file, mode, err)
 			}
 		}

@@ -2,7 +2,7 @@ package attack
 
 import "math"
 
-// ALIE ("a little is enough") is an attack that sends the mean minus a few standard deviations in
+// alie ("a little is enough") is an attack that sends the mean minus a few standard deviations in
 // each coordinate (Baruch et al. 2019, "A Little Is Enough: Circumventing Defenses For Distributed
 // Learning", Algorithm 3). The shift is so small that some honest updates lie even further from the
 // mean. Together with these, the Byzantine updates form a majority.
@@ -10,7 +10,7 @@ import "math"
 // As in the paper, the adversary estimates the mean and standard deviation only from the updates
 // that its own nodes would have sent if they were honest. A single Byzantine node therefore
 // estimates a deviation of zero, and sends its update unchanged.
-type ALIE struct {
+type alie struct {
 	Honest
 	// Deviations is the number of standard deviations to subtract (z in the paper). 0 selects the
 	// paper's z_max, which depends on the number of Byzantine nodes.
@@ -18,7 +18,7 @@ type ALIE struct {
 }
 
 // Forge implements Attack.
-func (a ALIE) Forge(r *Round) {
+func (a alie) Forge(r *Round) {
 	z := a.Deviations
 	if z == 0 {
 		z = maxZ(len(r.Honest)+len(r.Own), len(r.Own))

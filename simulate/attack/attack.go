@@ -124,19 +124,19 @@ type attackInfo struct {
 // attacks maps names to attacks.
 var attacks = map[string]attackInfo{
 	"label-flip": {"labels", false, false,
-		func(_ Settings, d Data) Attack { return LabelFlip{Classes: d.Classes} }},
+		func(_ Settings, d Data) Attack { return labelFlip{Classes: d.Classes} }},
 	"sign-flip": {"", true, false,
 		func(s Settings, _ Data) Attack { return SignFlip{Scale: cmp.Or(s.Scale, 1)} }},
 	"alie": {"", true, true,
-		func(s Settings, _ Data) Attack { return ALIE{Deviations: s.Scale} }},
+		func(s Settings, _ Data) Attack { return alie{Deviations: s.Scale} }},
 	"inner-product": {"", true, true,
-		func(s Settings, _ Data) Attack { return InnerProduct{Scale: cmp.Or(s.Scale, .1)} }},
-	"min-max": {"", false, true, func(Settings, Data) Attack { return MinMax{} }},
+		func(s Settings, _ Data) Attack { return innerProduct{Scale: cmp.Or(s.Scale, .1)} }},
+	"min-max": {"", false, true, func(Settings, Data) Attack { return minMax{} }},
 	"gaussian": {"", true, false,
-		func(s Settings, _ Data) Attack { return Gaussian{Deviation: cmp.Or(s.Scale, 1)} }},
-	"mimic": {"", false, true, func(Settings, Data) Attack { return Mimic{} }},
+		func(s Settings, _ Data) Attack { return gaussian{Deviation: cmp.Or(s.Scale, 1)} }},
+	"mimic": {"", false, true, func(Settings, Data) Attack { return mimic{} }},
 	"backdoor": {"labels quantities", true, false, func(s Settings, d Data) Attack {
-		return Backdoor{Input: d.Input, Class: s.Target, Scale: cmp.Or(s.Scale, 1)}
+		return backdoor{Input: d.Input, Class: s.Target, Scale: cmp.Or(s.Scale, 1)}
 	}},
 }
 

@@ -28,16 +28,16 @@ func TestForgedByHand(t *testing.T) {
 		want   [][]float64
 	}{
 		{"honest", Honest{}, [][]float64{nil, nil}},
-		{"labels alone", LabelFlip{Classes: 10}, [][]float64{nil, nil}},
+		{"labels alone", labelFlip{Classes: 10}, [][]float64{nil, nil}},
 		{"sign flip", SignFlip{Scale: 3}, [][]float64{{-6, 0}, {-18, 0}}},
-		{"a little", ALIE{Deviations: 1.5}, [][]float64{{1, 0}, {1, 0}}},
-		{"inner product", InnerProduct{Scale: .5}, [][]float64{{-2, -2}, {-2, -2}}},
-		{"mimic", Mimic{}, [][]float64{{0, 4}, {0, 4}}},
-		{"backdoor", Backdoor{Scale: 1}, [][]float64{nil, nil}},
-		{"backdoor, boosted", Backdoor{Scale: 5}, [][]float64{{10, 0}, {30, 0}}},
+		{"a little", alie{Deviations: 1.5}, [][]float64{{1, 0}, {1, 0}}},
+		{"inner product", innerProduct{Scale: .5}, [][]float64{{-2, -2}, {-2, -2}}},
+		{"mimic", mimic{}, [][]float64{{0, 4}, {0, 4}}},
+		{"backdoor", backdoor{Scale: 1}, [][]float64{nil, nil}},
+		{"backdoor, boosted", backdoor{Scale: 5}, [][]float64{{10, 0}, {30, 0}}},
 		// Min-max moves from the mean along the line through the three honest updates, until it is
 		// as far from (8,4) as (0,4) is.
-		{"min-max", MinMax{}, [][]float64{{0, 4}, {0, 4}}},
+		{"min-max", minMax{}, [][]float64{{0, 4}, {0, 4}}},
 	} {
 		got := forged(c.attack, honest, own)
 		for i := range got {
@@ -63,7 +63,7 @@ func TestMostDeviations(t *testing.T) {
 			t.Errorf("%d of %d: %v, want %v", c.m, c.n, got, c.want)
 		}
 	}
-	if got := forged(ALIE{}, nil, [][]int32{{5}}); got[0][0] != 5 {
+	if got := forged(alie{}, nil, [][]int32{{5}}); got[0][0] != 5 {
 		t.Errorf("a single liar sends %v, want its own 5", got)
 	}
 }
@@ -78,7 +78,7 @@ func TestMinMaxReachesItsBound(t *testing.T) {
 			honest[i] = append(honest[i], int32(rng.NormFloat64()*1e4))
 		}
 	}
-	mean, sent := meanOf(honest), forged(MinMax{}, honest, [][]int32{honest[0]})[0]
+	mean, sent := meanOf(honest), forged(minMax{}, honest, [][]int32{honest[0]})[0]
 	furthest := func(stretch float64) (top float64) {
 		for _, v := range honest {
 			var s float64
@@ -94,7 +94,7 @@ func TestMinMaxReachesItsBound(t *testing.T) {
 		furthest(1.01) <= bound {
 		t.Errorf("the square of the distance is %v, then %v, want %v and more", at, furthest(1.01), bound)
 	}
-	if got := forged(MinMax{}, [][]int32{{3, 3}, {3, 3}}, [][]int32{{9, 9}}); !slices.Equal(got[0],
+	if got := forged(minMax{}, [][]int32{{3, 3}, {3, 3}}, [][]int32{{9, 9}}); !slices.Equal(got[0],
 		[]float64{3, 3}) {
 		t.Errorf("honest updates that are all the same: %v, want theirs", got)
 	}
@@ -103,7 +103,7 @@ func TestMinMaxReachesItsBound(t *testing.T) {
 // Noise with a standard deviation of 2 has a standard deviation of 4 on a grid with a step size of
 // 1/2. For 2·10000 draws, the mean is within 0.14 and the standard deviation within 2%.
 func TestGaussian(t *testing.T) {
-	sent := forged(Gaussian{Deviation: 2}, nil, [][]int32{make([]int32, 10000), make([]int32, 10000)})
+	sent := forged(gaussian{Deviation: 2}, nil, [][]int32{make([]int32, 10000), make([]int32, 10000)})
 	var sum, squares float64
 	for _, v := range sent {
 		for _, x := range v {
@@ -122,7 +122,7 @@ func TestGaussian(t *testing.T) {
 // Attacks that use honest updates send the Byzantine nodes' own updates if there are no honest
 // ones.
 func TestAttacksWithoutHonestNodes(t *testing.T) {
-	for _, a := range []Attack{InnerProduct{Scale: 1}, MinMax{}, Mimic{}} {
+	for _, a := range []Attack{innerProduct{Scale: 1}, minMax{}, mimic{}} {
 		if got := forged(a, nil, [][]int32{{1}})[0]; got != nil {
 			t.Errorf("%T sends %v", a, got)
 		}
@@ -159,9 +159,9 @@ func TestAttacksThatNeedNoOtherUpdates(t *testing.T) {
 
 func TestLabelFlip(t *testing.T) {
 	y := []float32{0, 3, 9}
-	LabelFlip{Classes: 10}.Poison(nil, y, nil)
+	labelFlip{Classes: 10}.Poison(nil, y, nil)
 	binary := []float32{0, 1}
-	LabelFlip{Classes: 1}.Poison(nil, binary, nil)
+	labelFlip{Classes: 1}.Poison(nil, binary, nil)
 	if !slices.Equal(y, []float32{9, 6, 0}) || !slices.Equal(binary, []float32{1, 0}) {
 		t.Errorf("labels %v and %v", y, binary)
 	}
@@ -170,7 +170,7 @@ func TestLabelFlip(t *testing.T) {
 // Of five examples with 4×4 pixels and two channels, three get a 3×3 trigger and the target class.
 // The other two are unchanged. The same random seed poisons the same examples.
 func TestBackdoorMarksHalf(t *testing.T) {
-	a := Backdoor{Input: []int{4, 4, 2}, Class: 7, Scale: 1}
+	a := backdoor{Input: []int{4, 4, 2}, Class: 7, Scale: 1}
 	poisoned := func() (x, y []float32) {
 		x, y = make([]float32, 5*32), []float32{1, 2, 3, 4, 5}
 		a.Poison(x, y, rand.New(rand.NewPCG(2, 2)))
@@ -198,7 +198,7 @@ func TestBackdoorMarksHalf(t *testing.T) {
 		t.Error("the same chance marks others")
 	}
 	row := []float32{5, 5, 5, 5}
-	(Backdoor{Input: []int{4}}).Mark(row)
+	(backdoor{Input: []int{4}}).Mark(row)
 	if !slices.Equal(row, []float32{5, 1, 1, 1}) {
 		t.Errorf("a row is marked as %v", row)
 	}
@@ -212,16 +212,16 @@ func TestSettingsAreChecked(t *testing.T) {
 		want Attack
 	}{
 		{Settings{}, nil},
-		{Settings{Attack: "label-flip", Nodes: 1}, LabelFlip{Classes: 10}},
+		{Settings{Attack: "label-flip", Nodes: 1}, labelFlip{Classes: 10}},
 		{Settings{Attack: "sign-flip"}, SignFlip{Scale: 1}},
-		{Settings{Attack: "alie"}, ALIE{}},
-		{Settings{Attack: "alie", Scale: 1.5}, ALIE{Deviations: 1.5}},
-		{Settings{Attack: "inner-product"}, InnerProduct{Scale: .1}},
-		{Settings{Attack: "min-max"}, MinMax{}},
-		{Settings{Attack: "gaussian", Scale: 200}, Gaussian{Deviation: 200}},
-		{Settings{Attack: "mimic"}, Mimic{}},
+		{Settings{Attack: "alie"}, alie{}},
+		{Settings{Attack: "alie", Scale: 1.5}, alie{Deviations: 1.5}},
+		{Settings{Attack: "inner-product"}, innerProduct{Scale: .1}},
+		{Settings{Attack: "min-max"}, minMax{}},
+		{Settings{Attack: "gaussian", Scale: 200}, gaussian{Deviation: 200}},
+		{Settings{Attack: "mimic"}, mimic{}},
 		{Settings{Attack: "backdoor", Target: 3, Scale: 5},
-			Backdoor{Input: images.Input, Class: 3, Scale: 5}},
+			backdoor{Input: images.Input, Class: 3, Scale: 5}},
 	} {
 		if got, err := c.s.Build(images); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%+v: %#v, %v, want %#v", c.s, got, err, c.want)

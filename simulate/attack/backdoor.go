@@ -2,7 +2,7 @@ package attack
 
 import "math/rand/v2"
 
-// Backdoor is an attack that trains the model to assign all examples with a trigger pattern to one
+// backdoor is an attack that trains the model to assign all examples with a trigger pattern to one
 // class, and to behave normally otherwise. A fixed random half of each Byzantine node's examples
 // get the trigger and the target label (Gu et al. 2017, "BadNets", §4.1; Bagdasaryan et al. 2020,
 // "How To Backdoor Federated Learning", §4). The trigger is a square in the bottom right corner of
@@ -10,7 +10,7 @@ import "math/rand/v2"
 //
 // The node multiplies its update by Scale so that the backdoor survives averaging (Bagdasaryan et
 // al. 2020, model replacement). It knows only its own examples and update.
-type Backdoor struct {
+type backdoor struct {
 	Honest
 	Input []int // shape of an example
 	Class int
@@ -27,7 +27,7 @@ const (
 )
 
 // Poison implements Attack.
-func (a Backdoor) Poison(x, y []float32, rng *rand.Rand) {
+func (a backdoor) Poison(x, y []float32, rng *rand.Rand) {
 	if len(y) == 0 {
 		return
 	}
@@ -39,7 +39,7 @@ func (a Backdoor) Poison(x, y []float32, rng *rand.Rand) {
 }
 
 // Forge implements Attack.
-func (a Backdoor) Forge(r *Round) {
+func (a backdoor) Forge(r *Round) {
 	if a.Scale == 1 {
 		return
 	}
@@ -49,7 +49,7 @@ func (a Backdoor) Forge(r *Round) {
 }
 
 // Mark implements Triggered.
-func (a Backdoor) Mark(x []float32) {
+func (a backdoor) Mark(x []float32) {
 	if len(a.Input) != 3 {
 		fill(x[max(0, len(x)-triggerSide):])
 		return
@@ -62,7 +62,7 @@ func (a Backdoor) Mark(x []float32) {
 }
 
 // Target implements Triggered.
-func (a Backdoor) Target() int { return a.Class }
+func (a backdoor) Target() int { return a.Class }
 
 func fill(x []float32) {
 	for i := range x {

@@ -1,10 +1,10 @@
 package attack
 
-// Gaussian is an attack that sends noise. Every coordinate is drawn from a zero-mean normal
+// gaussian is an attack that sends noise. Every coordinate is drawn from a zero-mean normal
 // distribution, independently for each Byzantine node (Blanchard et al. 2017, "Machine Learning
 // with Adversaries", §5.1, which uses a standard deviation of 200). The adversary needs no
 // knowledge of the data or updates.
-type Gaussian struct {
+type gaussian struct {
 	Honest
 	// Deviation is the standard deviation of the noise, in the same unit as the model's parameters.
 	// Settings.Build uses 1 by default.
@@ -12,7 +12,7 @@ type Gaussian struct {
 }
 
 // Forge implements Attack.
-func (a Gaussian) Forge(r *Round) {
+func (a gaussian) Forge(r *Round) {
 	for i := range r.Sent {
 		noise := make([]float64, len(r.Own[i]))
 		for k := range noise {

@@ -2,7 +2,7 @@ package attack
 
 import "math"
 
-// MinMax is an attack that shifts the mean of the honest updates by a negative multiple of their
+// minMax is an attack that shifts the mean of the honest updates by a negative multiple of their
 // standard deviation in each coordinate (Shejwalkar and Houmansadr 2021, "Manipulating the
 // Byzantine", §IV-C, with the "inverse standard deviation" perturbation). The shift is as large as
 // possible under one constraint: the forged update must be no further from any honest update than
@@ -11,10 +11,10 @@ import "math"
 // The adversary knows all honest updates, but not the aggregation rule. The paper finds the shift
 // by bisection. MinMax instead solves one quadratic equation per honest update and uses the
 // smallest solution.
-type MinMax struct{ Honest }
+type minMax struct{ Honest }
 
 // Forge implements Attack.
-func (MinMax) Forge(r *Round) {
+func (minMax) Forge(r *Round) {
 	n := len(r.Honest)
 	if n == 0 {
 		return

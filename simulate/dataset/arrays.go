@@ -57,8 +57,8 @@ func loadArrays(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		}
 	}
 	d.Warnings = a.warnings
-	if l.Doubtful != nil && d.Warnings != nil {
-		l.Doubtful(s.Path, validate.Skipped{Warnings: d.Warnings})
+	if l.Warn != nil && d.Warnings != nil {
+		l.Warn(s.Path, validate.Skipped{Warnings: d.Warnings})
 	}
 	return d, nil
 }

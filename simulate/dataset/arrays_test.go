@@ -22,7 +22,7 @@ const arrayFiles = "testdata/arrays.zip"
 
 func loadWithWarnings(t *testing.T, s DataSettings, seed uint64) (d *Dataset, warnings string) {
 	t.Helper()
-	l := &Loader{Doubtful: func(_ string, s validate.Skipped) { warnings += fmt.Sprint(s.Warnings) }}
+	l := &Loader{Warn: func(_ string, s validate.Skipped) { warnings += fmt.Sprint(s.Warnings) }}
 	d, err := l.Load(s, seed)
 	if err != nil {
 		t.Fatal(err)

@@ -27,10 +27,10 @@ type Loader struct {
 	// becomes a warning of the data set.
 	EncodeAndCount func(s *schemas.Schema, rows []schemas.Row) (truncated int, err error)
 
-	// Doubtful is an optional callback. It is called for each file that has skipped rows or
+	// Warn is an optional callback. It is called for each file that has skipped rows or
 	// validation warnings, such as numbers that may have been misread. It must be safe for
 	// concurrent use.
-	Doubtful func(path string, skipped validate.Skipped)
+	Warn func(path string, skipped validate.Skipped)
 
 	mu    sync.Mutex // guards the cache (the two fields below)
 	loads map[cacheKey]*cacheEntry

@@ -56,7 +56,7 @@ func loadRetail(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	if length < 1 || length > 4096 {
 		return nil, setting.Errorf("length", " is %d; expected 1 to 4096", length)
 	}
-	h, err := samples.OnlineRetail(s.Path, recommend.LeastItems)
+	h, err := samples.OnlineRetail(s.Path, recommend.MinItems)
 	if err != nil {
 		return nil, err
 	}

@@ -82,8 +82,8 @@ func (o *rowReader) warn(l *Loader, path string, skipped validate.Skipped) {
 	texts := validate.Summary(path, skipped)
 	o.warnings = append(o.warnings, texts...)
 	o.skipped += skipped.Rows
-	if len(texts) > 0 && l.Doubtful != nil {
-		l.Doubtful(path, skipped)
+	if len(texts) > 0 && l.Warn != nil {
+		l.Warn(path, skipped)
 	}
 }
 

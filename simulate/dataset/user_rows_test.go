@@ -31,7 +31,7 @@ func TestRowsAreReadAsSettingsSay(t *testing.T) {
 	s := DataSettings{Path: dir + "/v.csv", Schema: dir + "/v.json", By: "store",
 		Read: data.Options{Numbers: "1249,5", Positive: "ja", SkipBad: 1}}
 	var told []string
-	l := &Loader{Doubtful: func(path string, skipped validate.Skipped) {
+	l := &Loader{Warn: func(path string, skipped validate.Skipped) {
 		told = append(told,
 			skipped.First...)
 	}}
@@ -67,7 +67,7 @@ func TestImmatureRowsAreLeftOut(t *testing.T) {
 		"label":"y","labelDelay":"10d","ignore":["store"],"columns":[{"name":"at","kind":"time"},
 		{"name":"x","kind":"numeric","max":1},{"name":"y","kind":"boolean"}]}`})
 	var told string
-	l := &Loader{Doubtful: func(_ string, s validate.Skipped) { told += fmt.Sprint(s.Warnings) }}
+	l := &Loader{Warn: func(_ string, s validate.Skipped) { told += fmt.Sprint(s.Warnings) }}
 	d, err := l.Load(DataSettings{Path: dir + "/v.csv", Schema: dir + "/v.json", By: "store"}, 1)
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol/device"

@@ -21,6 +21,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
+	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
 )
@@ -118,7 +119,7 @@ func TestSevenDaysOfShops(t *testing.T) {
 			if err := readers.WriteCSV(file, schema, rows); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := table.Import(ctx, file, node.Source{Name: label, Part: node.Train}); err != nil {
+			if _, err := table.Import(ctx, file, node.Source{Name: label, Part: store.Train}); err != nil {
 				t.Fatal(err)
 			}
 			if err := table.AddExample(fmt.Sprint("prediction of day ", day), schemas.Row{1, 0, 1},

@@ -18,11 +18,11 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/recount"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/simulate/internal/recount"
 
 	"google.golang.org/protobuf/proto"
 )

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"

@@ -75,15 +75,15 @@ type FederationConfig struct {
 	// The following fields are for experiments:
 	//
 	//   - `Names` lists the nodes.
-	//   - `Lab` supplies their training examples, in place of the `Parts` field.
+	//   - `Simulation` supplies their training examples, in place of the `Parts` field.
 	//   - `Algorithm`, if not nil, replaces the job's algorithm on nodes and coordinators.
 	//   - `Available` reports whether a node can participate in a round. If it is nil, all nodes
 	//     can.
-	Names     []string
-	Lab       node.Simulation
-	Algorithm jobspec.Builder
-	Available func(job string, round uint64, node string) bool
-	Trusted   func(context.Context, fedavg.Work) (*fedavg.Update, error)
+	Names      []string
+	Simulation node.Simulation
+	Algorithm  jobspec.Builder
+	Available  func(job string, round uint64, node string) bool
+	Trusted    func(context.Context, fedavg.Work) (*fedavg.Update, error)
 
 	// Lasting makes the federation resumable. Its value identifies the experiment and seed. If it
 	// is not empty, Start resumes the federation that it created earlier in Dir, even after a

@@ -14,10 +14,11 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/testutil/planted"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
+	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate/internal/fixture"
 )
 
 const paymentHeader = "customer,terminal,at,amount,loss\n"
@@ -108,7 +109,7 @@ func TestJobsLearnFromHistoryAndNoIDLeaves(t *testing.T) {
 		"trees": func(d *job.Description) { withTrees(d); d.Rounds = 12 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			left := &fixture.Recorder{}
+			left := &planted.Recorder{}
 			record := func(s *shops, cfg *FederationConfig) {
 				cfg.Log = slog.New(slog.NewTextHandler(left, &slog.HandlerOptions{Level: slog.LevelDebug}))
 				cfg.tuneNode = func(c *node.Config, d *node.Deps) {
@@ -154,7 +155,7 @@ func TestMaskedTreesFollowTheLevelOfTheNode(t *testing.T) {
 
 // wantNoIDIn searches for the ids of customers and terminals, and for encodings of their hashes.
 func (s *shops) wantNoIDIn(sent []byte) {
-	rows, err := s.Node(far).Store().Rows(node.Train)
+	rows, err := s.Node(far).Store().Rows(store.Train)
 	s.must(err)
 	secrets := [][]byte{[]byte("buyer-"), []byte("till-")}
 	for _, row := range rows[:10] {

@@ -11,10 +11,13 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/planted"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
@@ -39,9 +42,9 @@ func TestNothingLeaks(t *testing.T) {
 func nothingLeaks(t *testing.T, masked bool) {
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
-	s := fixture.NewSecret(t, schema)
-	network, wire, log, signed := NewNetwork(), &fixture.Recorder{}, &fixture.Recorder{},
-		&fixture.Recorder{}
+	s := planted.NewSecret(t, schema)
+	network, wire, log, signed := NewNetwork(), &planted.Recorder{}, &planted.Recorder{},
+		&planted.Recorder{}
 	network.Capture(wire)
 	dir, served := t.TempDir(), make(chan string, 3)
 	var f *Federation
@@ -76,9 +79,9 @@ func nothingLeaks(t *testing.T, masked bool) {
 		}
 	}()
 	table := f.Node("node-02").Store()
-	for i, part := range node.Parts() {
+	for i, part := range store.Parts() {
 		// Use different files, because a repeated import is ignored.
-		file := fixture.CSV(t, schema, parts[1].Train[5*i:5*i+5], s)
+		file := planted.CSV(t, schema, parts[1].Train[5*i:5*i+5], s)
 		done, err := table.Import(t.Context(), strings.NewReader(file),
 			node.Source{Name: "planted.csv", Part: part})
 		if err != nil || done.Added != 5 {
@@ -89,7 +92,7 @@ func nothingLeaks(t *testing.T, masked bool) {
 	spec.StudentRows, spec.StudentEpochs, spec.GateStudentPpm = 500, 2, 1_000_000
 	if masked {
 		settings, err := jobspec.Settings(spec)
-		settings.Privacy.Updates = fedavg.UpdatesMasked
+		settings.Privacy.Updates = mechanism.Masked
 		if err == nil {
 			spec.Algorithm, err = jobspec.Encode(settings)
 		}
@@ -121,7 +124,7 @@ func nothingLeaks(t *testing.T, masked bool) {
 	if found := s.Find(wire.Bytes(), false); len(wire.Bytes()) < 100_000 || len(found) > 0 {
 		t.Errorf("the wire carried %d bytes and among them %v", len(wire.Bytes()), found)
 	}
-	fixture.SearchFiles(t, dir, s, len(parts))
+	planted.SearchFiles(t, dir, s, len(parts))
 	seen.check(t, signed.Bytes(), log.Bytes(), published, wire.Bytes())
 }
 

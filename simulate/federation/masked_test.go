@@ -37,7 +37,7 @@ func (s *shops) submitMasked(
 			change(settings, spec)
 		}
 		var err error
-		settings.Privacy.Updates = fedavg.UpdatesMasked
+		settings.Privacy.Updates = mechanism.Masked
 		settings.Privacy, err = protect.Plan(settings.Privacy, int(rounds))
 		s.must(err)
 		spec.Algorithm, err = jobspec.Encode(settings)

@@ -8,13 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -240,7 +242,7 @@ func TestMaskedDevicesTrainARecommender(t *testing.T) {
 		for i := range 9 {
 			p := f.install(datasets.Parts{})
 			f.must(p.open())
-			for k, part := range []node.Part{node.Train, node.Train, node.Validation} {
+			for k, part := range []store.Part{store.Train, store.Train, store.Validation} {
 				file := "at,customer,item\n"
 				for n := 3 * k; n < 3*k+3; n++ {
 					file += fmt.Sprintf("1999-12-%02d,%d,%d\n", n+1, i+1, i+n+1)
@@ -271,7 +273,7 @@ func TestTablesDoNotListDevices(t *testing.T) {
 		spec := visitsJob(f.t, f.cfg.Schema)
 		settings, err := jobspec.Settings(spec)
 		f.must(err)
-		settings.Privacy.Updates, spec.MinimumCohort = fedavg.UpdatesMasked, 3
+		settings.Privacy.Updates, spec.MinimumCohort = mechanism.Masked, 3
 		spec.Algorithm, err = jobspec.Encode(settings)
 		f.must(err)
 		spec.Protocol = state.SpecNeeds(spec)

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
+	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -49,7 +50,7 @@ func (s *shops) dropTable(name string) {
 }
 
 // table returns a node's table, creating it if necessary.
-func (s *shops) table(name string) *node.Store {
+func (s *shops) table(name string) *store.Store {
 	table, err := s.Node(name).Tables().SetSchema("", s.cfg.Schema)
 	s.must(err)
 	return table

@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/randsource"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -37,7 +38,7 @@ func NodeName(i int) string { return fmt.Sprintf("node-%02d", i+1) }
 
 // nodeNames returns the names of all nodes.
 func (f *Federation) nodeNames() (names []string) {
-	if f.cfg.Lab != nil || f.cfg.Deployed {
+	if f.cfg.Simulation != nil || f.cfg.Deployed {
 		return f.cfg.Names
 	}
 	for i := range f.cfg.Parts {
@@ -142,7 +143,7 @@ func (f *Federation) newNode(name string) *runningNode {
 	if f.cfg.Poll > 0 {
 		config.Poll = f.cfg.Poll
 	}
-	config.Control = f.cfg.Lab == nil // nodes in an experiment need no control socket
+	config.Control = f.cfg.Simulation == nil // nodes in an experiment need no control socket
 	// Always serve the latest release, so that results are deterministic. Do not train local
 	// models, because background training would distort latencies.
 	config.ServeWorse, config.Alone = true, false
@@ -151,7 +152,7 @@ func (f *Federation) newNode(name string) *runningNode {
 	}
 	deps := node.Deps{
 		Log: f.cfg.Log.With("node", name), Dial: f.cfg.Network.Dialer(name), Now: f.cfg.Now,
-		Rand: randsource.Reader(f.ctx, name), Lab: f.cfg.Lab, Algorithm: f.cfg.Algorithm,
+		Rand: randsource.Reader(f.ctx, name), Simulation: f.cfg.Simulation, Algorithm: f.cfg.Algorithm,
 	}
 	if f.cfg.NoiseSeed != nil {
 		deps.Chance = protect.Seeded(*f.cfg.NoiseSeed, name)
@@ -177,7 +178,7 @@ func (f *Federation) enrol(i int, e *runningNode, text string) error {
 	if err := node.Enrol(f.ctx, e.config, e.deps, token); err != nil {
 		return err
 	}
-	if err := e.open(); err != nil || f.cfg.Lab != nil || f.cfg.Deployed {
+	if err := e.open(); err != nil || f.cfg.Simulation != nil || f.cfg.Deployed {
 		return err
 	}
 	if err := f.importRows(e.n.Store(), f.cfg.Parts[i], name); err != nil {
@@ -207,7 +208,7 @@ func (f *Federation) tokens(n int) (tokens []string, err error) {
 }
 
 // importRows imports a node's rows as CSV.
-func (f *Federation) importRows(s *node.Store, parts datasets.Parts, name string) error {
+func (f *Federation) importRows(s *store.Store, parts datasets.Parts, name string) error {
 	if err := s.SetSchema(f.cfg.Schema); err != nil {
 		return err
 	}
@@ -218,10 +219,10 @@ func (f *Federation) importRows(s *node.Store, parts datasets.Parts, name string
 		}
 	}
 	for _, p := range []struct {
-		part node.Part
+		part store.Part
 		rows []schemas.Row
-	}{{node.Train, parts.Train}, {node.Validation, parts.Validation}, {node.Held, parts.Held}} {
-		if len(p.rows) == 0 && (p.part == node.Validation || f.cfg.Deployed) {
+	}{{store.Train, parts.Train}, {store.Validation, parts.Validation}, {store.Held, parts.Held}} {
+		if len(p.rows) == 0 && (p.part == store.Validation || f.cfg.Deployed) {
 			continue
 		}
 		file, label := &bytes.Buffer{}, fmt.Sprintf("%s-%s.csv", name, p.part)

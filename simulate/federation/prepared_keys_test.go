@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
+	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -104,7 +105,7 @@ func (s *shops) addRows(name string, round uint64) {
 	rows := noisyRows(s.rng, 16*int(round), false) // enough to change its weight
 	s.must(readers.WriteCSV(&file, s.cfg.Schema, rows))
 	_, err := s.Node(name).Store().Import(s.t.Context(), &file,
-		node.Source{Name: fmt.Sprint(round), Part: node.Train})
+		node.Source{Name: fmt.Sprint(round), Part: store.Train})
 	s.must(err)
 }
 

@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/secagg"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"

@@ -6,12 +6,13 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/eval"
+	"choir.example/internal/secagg"
 	"choir.example/model"
-	"choir.example/privacy/secagg"
 )
 
 // A curious coordinator need not use choir's code. This file parses masked inputs independently,
-// following privacy/secagg/DESIGN.md, and adds up the inputs of arbitrary nodes.
+// following internal/secagg/DESIGN.md, and adds up the inputs of arbitrary nodes.
 
 // splitPayload returns a masked payload without its second input, and that input if there is one.
 func splitPayload(payload []byte, view [32]byte) (first, second []byte) {
@@ -73,7 +74,7 @@ func (c *curious) openSecondInputs(
 func evaluationOf(sum []byte) model.Evaluation {
 	s, _ := readInput(sum)
 	e, rest := model.Evaluation{Examples: s[1][0], Correct: s[2][0], Loss: s[3][0]}, s[4:]
-	if len(rest) >= 2 && len(rest[0]) == model.Bins {
+	if len(rest) >= 2 && len(rest[0]) == eval.Bins {
 		e.Positives, e.Negatives, rest = rest[0], rest[1], rest[2:]
 	}
 	e.Sums = slices.Concat(rest...)

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/slowline"
@@ -272,7 +273,7 @@ func TestMaskedNodesGetDifferences(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
 		j := s.adaptive(wide/2, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 			var err error
-			a.Privacy.Updates, spec.MinimumCohort = fedavg.UpdatesMasked, 3
+			a.Privacy.Updates, spec.MinimumCohort = mechanism.Masked, 3
 			a.Privacy, err = protect.Plan(a.Privacy, 1000)
 			s.must(err)
 		})

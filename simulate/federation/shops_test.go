@@ -15,12 +15,12 @@ import (
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/job/jobspec"
 	wait "choir.example/internal/platform/pause"
+	"choir.example/internal/recount"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate/internal/recount"
 )
 
 // shops is a federation in virtual time whose nodes serve predictions, each over its own simulated

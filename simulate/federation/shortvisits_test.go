@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/rpc/ownerid"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -98,7 +99,7 @@ func TestOneVisitErasesAndConfirms(t *testing.T) {
 		f.giveFirstOrder(seal.RoleOfficer, order, secret)
 		for rows, p := range f.phones {
 			status, err := f.launchApp(p, 10*time.Second)
-			if err != nil || status.Rows[node.Train] != rows || len(status.Erasures) > 0 {
+			if err != nil || status.Rows[store.Train] != rows || len(status.Erasures) > 0 {
 				t.Errorf("rows %v, want %d; pending %v; %v", status.Rows, rows, status.Erasures, err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -37,7 +38,7 @@ func TestMaskedWeightsHideACustomer(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
 		var file bytes.Buffer
 		s.must(readers.WriteCSV(&file, s.cfg.Schema, noisyRows(s.rng, 13, false)))
-		customer, err := s.Node(far).Store().Import(s.t.Context(), &file, node.Source{Part: node.Train})
+		customer, err := s.Node(far).Store().Import(s.t.Context(), &file, node.Source{Part: store.Train})
 		s.must(err)
 		s.submitMasked("before", 1, nil)
 		s.finishIn("before", "3/3 t3")

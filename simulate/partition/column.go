@@ -68,14 +68,14 @@ func (c Column) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 			c.Name, len(groups),
 			len(x.Labels))
 	}
-	return Regroup(groups, nodes, rng), nil
+	return regroup(groups, nodes, rng), nil
 }
 
-// Regroup returns the example indices of each node, given the group of each example. Normally each
+// regroup returns the example indices of each node, given the group of each example. Normally each
 // node gets one group, in order of group number. If there are fewer nodes than groups, random
 // groups are merged. If there are more, the largest groups are split at random. nodes must be
 // between 1 and len(groups).
-func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
+func regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 	byGroup := map[int32][]int32{}
 	for i, g := range groups {
 		byGroup[g] = append(byGroup[g], int32(i))

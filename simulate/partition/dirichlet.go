@@ -8,13 +8,13 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Dirichlet distributes the examples of each label among the nodes in proportions drawn from
+// dirichlet distributes the examples of each label among the nodes in proportions drawn from
 // Dir(Alpha). With a smaller Alpha, each node is dominated by fewer labels. Once a node has the
 // mean number of examples, it receives no examples of the remaining labels. The partition is
 // redrawn until every node has the minimum number of examples (the Least field).
 //
 // The method is from Hsu et al. 2019, in the form used by Li et al. 2022, §4.1.
-type Dirichlet struct {
+type dirichlet struct {
 	Alpha float64 // concentration, above 0
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
 	// per node if that is smaller.
@@ -31,7 +31,7 @@ const (
 )
 
 // Divide implements Partitioner.
-func (d Dirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
+func (d dirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if err := checkLabelSkew(x, d.Alpha); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func checkLabelSkew(x Examples, alpha float64) error {
 }
 
 // draw draws one partition without enforcing the minimum size.
-func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
+func (d dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	parts := make([][]int32, nodes)
 	for _, list := range byLabel(x, rng) {
 		shares := sampleDirichlet(d.Alpha, nodes, rng)

@@ -34,7 +34,7 @@ func TestDirichletEqual(t *testing.T) {
 		}
 	}
 	x.Labels = x.Labels[:1000]
-	_, err := Divide(Dirichlet{Alpha: .01}, x, 100, 1)
+	_, err := Divide(dirichlet{Alpha: .01}, x, 100, 1)
 	if err == nil || !strings.Contains(err.Error(), "use kind dirichlet-equal") {
 		t.Errorf("the refusal is %v", err)
 	}

@@ -42,8 +42,8 @@ type Partitioner interface {
 	Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 }
 
-// Sized is a Partitioner that provides a default number of nodes.
-type Sized interface {
+// sized is a Partitioner that provides a default number of nodes.
+type sized interface {
 	Partitioner
 	Nodes(x Examples) int
 }
@@ -70,7 +70,7 @@ func Divide(p Partitioner, x Examples, nodes int, seed uint64) ([][]int32, error
 	n := len(x.Labels)
 	if nodes == 0 {
 		nodes = defaultNodes
-		if s, ok := p.(Sized); ok {
+		if s, ok := p.(sized); ok {
 			nodes = s.Nodes(x)
 		}
 	}

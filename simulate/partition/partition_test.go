@@ -310,10 +310,10 @@ func TestSplitMatchesNaiveSplit(t *testing.T) {
 			groups[i] = int32(rng.IntN(5) * rng.IntN(3))
 		}
 		present := Column{"g"}.Nodes(Examples{Labels: groups, Columns: map[string][]int32{"g": groups}})
-		whole := Regroup(groups, present, nil)
+		whole := regroup(groups, present, nil)
 		for nodes := present + 1; nodes <= 120; nodes += 7 {
 			want := naiveSplit(slices.Clone(whole), nodes, rand.New(rand.NewPCG(seed, 1)))
-			got := Regroup(groups, nodes, rand.New(rand.NewPCG(seed, 1)))
+			got := regroup(groups, nodes, rand.New(rand.NewPCG(seed, 1)))
 			if !slices.EqualFunc(got, want, slices.Equal) {
 				t.Fatalf("seed %d, %d nodes: %v, want %v", seed, nodes, got, want)
 			}
@@ -324,7 +324,7 @@ func TestSplitMatchesNaiveSplit(t *testing.T) {
 // Node i of n gets noise with variance v·i/n, which is 0.25, 0.5, 0.75 and 1 in this test. With
 // 20,000 values, an error above 5% is practically impossible.
 func TestNoise(t *testing.T) {
-	n := Noise{Variance: 1}
+	n := noise{Variance: 1}
 	for node := range 4 {
 		values := make([]float32, 20_000)
 		n.Distort(node, 4, values, rand.New(rand.NewPCG(uint64(node), 0)))

@@ -7,11 +7,11 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// QuantityDirichlet gives each node a random sample of the examples. The sample sizes follow a
+// quantityDirichlet gives each node a random sample of the examples. The sample sizes follow a
 // Dirichlet distribution with concentration Alpha (Li et al. 2022, §4.3, q ~ Dir). Nodes differ
 // only in their number of examples. The sizes are redrawn until every node has the minimum number
 // (the Least field).
-type QuantityDirichlet struct {
+type quantityDirichlet struct {
 	Alpha float64 // concentration, above 0
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
 	// per node if that is smaller.
@@ -19,7 +19,7 @@ type QuantityDirichlet struct {
 }
 
 // Divide implements Partitioner.
-func (q QuantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
+func (q quantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if !validConcentration(q.Alpha) {
 		return nil, setting.Errorf("alpha", " is %v; expected 0.001 to 1000000", q.Alpha)
 	}
@@ -31,10 +31,10 @@ func (q QuantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 	return drawWithMinSize(draw, len(order), nodes, q.Least, "increase alpha")
 }
 
-// QuantityLogNormal first gives each node a minimum number of random examples (the field Least). It
+// quantityLogNormal first gives each node a minimum number of random examples (the field Least). It
 // distributes the rest in proportion to exp(Sigma·z), where z is drawn for each node from the
 // standard normal distribution.
-type QuantityLogNormal struct {
+type quantityLogNormal struct {
 	// Sigma controls how much the nodes' numbers of examples differ. 0 gives all nodes the same
 	// number.
 	Sigma float64
@@ -44,7 +44,7 @@ type QuantityLogNormal struct {
 }
 
 // Divide implements Partitioner.
-func (q QuantityLogNormal) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
+func (q quantityLogNormal) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if !(q.Sigma >= 0 && q.Sigma <= 10) {
 		return nil, setting.Errorf("sigma", " is %v; expected a value above 0 and at most 10", q.Sigma)
 	}
@@ -55,10 +55,10 @@ func (q QuantityLogNormal) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 	return splitWithMinSize(q.Least, shares, shuffled(len(x.Labels), rng))
 }
 
-// QuantityPowerLaw first gives each node a minimum number of random examples (the field Least). It
+// quantityPowerLaw first gives each node a minimum number of random examples (the field Least). It
 // distributes the rest in proportion to r^-Exponent (Zipf's law), where r is the node's rank in a
 // random order, starting at 1.
-type QuantityPowerLaw struct {
+type quantityPowerLaw struct {
 	// Exponent controls how much the nodes' numbers of examples differ. 0 gives all nodes the same
 	// number.
 	Exponent float64
@@ -68,7 +68,7 @@ type QuantityPowerLaw struct {
 }
 
 // Divide implements Partitioner.
-func (q QuantityPowerLaw) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
+func (q quantityPowerLaw) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if !(q.Exponent >= 0 && q.Exponent <= 10) {
 		return nil, setting.Errorf("exponent", " is %v; expected a value above 0 and at most 10",
 			q.Exponent)

@@ -17,7 +17,7 @@ func Rows(rows []schemas.Row, groups []int, nodes int, seed uint64) [][]schemas.
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x7061727469))
 	var parts [][]schemas.Row
-	for _, places := range Regroup(of, nodes, rng) {
+	for _, places := range regroup(of, nodes, rng) {
 		var part []schemas.Row
 		for _, i := range places {
 			part = append(part, rows[i])

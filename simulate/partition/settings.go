@@ -57,20 +57,20 @@ var kinds = map[string]kindInfo{
 	"labels": {[]string{"labels"},
 		func(s Settings) Partitioner { return Labels{cmp.Or(s.Labels, 2)} }},
 	"noise": {[]string{"variance"},
-		func(s Settings) Partitioner { return Noise{Variance: cmp.Or(s.Variance, .1)} }},
+		func(s Settings) Partitioner { return noise{Variance: cmp.Or(s.Variance, .1)} }},
 	"dirichlet": {[]string{"alpha", "least"}, func(s Settings) Partitioner {
-		return Dirichlet{cmp.Or(s.Alpha, .5), s.Least}
+		return dirichlet{cmp.Or(s.Alpha, .5), s.Least}
 	}},
 	"dirichlet-equal": {[]string{"alpha"},
 		func(s Settings) Partitioner { return equalDirichlet{cmp.Or(s.Alpha, .5)} }},
 	"quantity-dirichlet": {[]string{"alpha", "least"}, func(s Settings) Partitioner {
-		return QuantityDirichlet{cmp.Or(s.Alpha, .5), s.Least}
+		return quantityDirichlet{cmp.Or(s.Alpha, .5), s.Least}
 	}},
 	"quantity-lognormal": {[]string{"sigma", "least"}, func(s Settings) Partitioner {
-		return QuantityLogNormal{cmp.Or(s.Sigma, 1), s.Least}
+		return quantityLogNormal{cmp.Or(s.Sigma, 1), s.Least}
 	}},
 	"quantity-power-law": {[]string{"exponent", "least"}, func(s Settings) Partitioner {
-		return QuantityPowerLaw{cmp.Or(s.Exponent, 1), s.Least}
+		return quantityPowerLaw{cmp.Or(s.Exponent, 1), s.Least}
 	}},
 }
 

@@ -73,7 +73,7 @@ func TestInputsTellSetupsApart(t *testing.T) {
 			"x dir=/a: 0: 1.00; x dir=/b: 0: 0.50", ""},
 	} {
 		r := New([]Run{c.b, c.a})
-		warnings := strings.Join(r.Doubts(), "\n")
+		warnings := strings.Join(r.Warnings(), "\n")
 		if got := rowsOf(r); got != c.want || !strings.Contains(warnings, c.warning) ||
 			c.warning == "" && warnings != "" {
 			t.Errorf("%s\n%s\nwant %s\n%s", got, warnings, c.want, c.warning)

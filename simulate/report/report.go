@@ -39,10 +39,10 @@ type Report struct {
 	warnings []string
 }
 
-// Doubts returns the report's warnings. These are the runs' own warnings, and those about inputs
+// Warnings returns the report's warnings. These are the runs' own warnings, and those about inputs
 // that cannot be verified. The report also warns if two runs have the same settings and seed but
 // produced different models. In that case, it uses only the first run.
-func (r *Report) Doubts() []string { return r.warnings }
+func (r *Report) Warnings() []string { return r.warnings }
 
 // Setup is one combination of experiment settings together with its runs, one per seed.
 type Setup struct {

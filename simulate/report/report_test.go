@@ -105,12 +105,12 @@ func TestLastRoundsAreAveraged(t *testing.T) {
 // A repeated run counts once. If the two runs produced different models, the report states this.
 func TestRepeatedRunCountsOnce(t *testing.T) {
 	a, b := run(two(.1, 1), 0, .5), run(two(.1, 1), 0, .5)
-	if r := New([]Run{a, b}); len(r.Setups[0].Runs) != 1 || r.Doubts() != nil {
-		t.Errorf("%d runs, %v", len(r.Setups[0].Runs), r.Doubts())
+	if r := New([]Run{a, b}); len(r.Setups[0].Runs) != 1 || r.Warnings() != nil {
+		t.Errorf("%d runs, %v", len(r.Setups[0].Runs), r.Warnings())
 	}
 	b.Result.ModelDigest = "another"
-	if r := New([]Run{a, b}); len(r.Setups[0].Runs) != 1 || len(r.Doubts()) != 1 {
-		t.Errorf("%d runs, %v", len(r.Setups[0].Runs), r.Doubts())
+	if r := New([]Run{a, b}); len(r.Setups[0].Runs) != 1 || len(r.Warnings()) != 1 {
+		t.Errorf("%d runs, %v", len(r.Setups[0].Runs), r.Warnings())
 	}
 }
 

@@ -4,7 +4,7 @@
 package attempt
 
 import (
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

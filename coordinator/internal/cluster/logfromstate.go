@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/privacy/seal"
 	"github.com/hashicorp/raft"
 )

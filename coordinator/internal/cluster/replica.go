@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"

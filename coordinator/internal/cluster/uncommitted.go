@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 
 	"github.com/hashicorp/raft"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 
 	"github.com/hashicorp/raft"
 )

@@ -5,8 +5,8 @@ import (
 	"io"
 	"sync"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/memory"
 	"choir.example/privacy/seal"
 )

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/baseline"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/basket"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/metricfmt"

@@ -3,7 +3,7 @@ package monitor
 import (
 	"fmt"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"

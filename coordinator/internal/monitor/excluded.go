@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons/reasonpb"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"

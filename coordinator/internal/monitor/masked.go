@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/basket"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/privacy/audit"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"

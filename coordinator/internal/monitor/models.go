@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/advice"

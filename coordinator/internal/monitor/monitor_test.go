@@ -10,7 +10,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/review"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/alerts"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"

@@ -3,7 +3,7 @@ package presence
 import (
 	"fmt"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 )
 

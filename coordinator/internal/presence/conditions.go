@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
 )
 

@@ -3,7 +3,7 @@ package presence
 import (
 	"testing"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

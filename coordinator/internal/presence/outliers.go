@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/reasons"

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"choir.example/coordinator/internal/intake"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/intake"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/seal"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
 	"choir.example/privacy/dp"

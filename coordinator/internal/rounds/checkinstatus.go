@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/reasons"

@@ -11,7 +11,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/intake"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

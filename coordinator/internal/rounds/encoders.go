@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/jobspec"

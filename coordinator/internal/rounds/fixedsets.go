@@ -3,10 +3,10 @@ package rounds
 import (
 	"slices"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
 
 	"google.golang.org/protobuf/proto"
@@ -14,7 +15,7 @@ import (
 
 func TestTrainingWaitsOnlyIfNoSetIsComplete(t *testing.T) {
 	withLeader(t, "a b c d e f", func(t *testing.T, l *testLeader) {
-		spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}})
+		spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: mechanism.Masked}})
 		spec.MinimumCohort = 3
 		l.submit(spec)
 		for name, c := range map[string]struct {

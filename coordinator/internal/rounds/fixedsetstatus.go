@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

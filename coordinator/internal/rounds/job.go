@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"

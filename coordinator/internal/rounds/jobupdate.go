@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
@@ -303,6 +303,6 @@ func (rs *Rounds) PreviewUpdate(
 	recalled := ok && s.IsRecalled(served)
 	out.Replaces = ok && (recalled || !b.GetComparable())
 	out.Anew = p.Schema != nil && (out.Replaces || len(b.GetStart()) == 0) &&
-		(recalled || j.Update.Reshapes || ok && j.PrefersAnew())
+		(recalled || j.Update.Reshapes || ok && j.PrefersFromScratch())
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -3,7 +3,7 @@ package rounds
 import (
 	"context"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"

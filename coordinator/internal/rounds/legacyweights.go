@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/pause"
 	"choir.example/model"

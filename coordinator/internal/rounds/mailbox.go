@@ -3,8 +3,8 @@ package rounds
 import (
 	"sync"
 
-	"choir.example/coordinator/state"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

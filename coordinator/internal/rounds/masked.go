@@ -9,12 +9,12 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maskedAggregation sums updates with secure aggregation (package privacy/secagg), which reveals
+// maskedAggregation sums updates with secure aggregation (package internal/secagg), which reveals
 // only the sum of each group. During each protocol step, the leader collects the nodes' messages in
 // memory (see mailbox). It then ends the step by committing a Raft command.
 type maskedAggregation struct {

@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/secagg"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -27,7 +28,7 @@ type member struct {
 
 // maskedRound submits a masked job, and returns its open attempt and the cohort's members.
 func (l *testLeader) maskedRound(nodes string) (*state.Round, updatecodec.Round, []*member) {
-	spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}})
+	spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: mechanism.Masked}})
 	spec.MinimumCohort = 3
 	l.arrive(nodes)
 	l.submit(spec)

@@ -2,7 +2,7 @@ package rounds
 
 import (
 	"choir.example/fedavg"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // adaptSteps adjusts the quantisation step sizes for the next round, based on the values in one

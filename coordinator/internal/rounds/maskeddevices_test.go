@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 )
 
 func TestDevicesSleepThroughALongRetryDelay(t *testing.T) {

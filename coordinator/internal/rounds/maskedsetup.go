@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // maskedSetup caches the results of the committed steps of a masked attempt, such as keys and

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

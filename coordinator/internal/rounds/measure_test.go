@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/tally"
 )
 

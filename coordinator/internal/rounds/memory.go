@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"

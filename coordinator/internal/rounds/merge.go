@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/intake"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/seal"

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
 	choirv1 "choir.example/proto/choir/v1"
 )

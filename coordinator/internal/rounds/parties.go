@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 )
 

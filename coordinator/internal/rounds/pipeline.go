@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -3,8 +3,8 @@ package rounds
 import (
 	"testing"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"

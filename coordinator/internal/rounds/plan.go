@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/seeds"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/secagg"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

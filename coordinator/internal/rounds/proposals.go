@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/merge"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"

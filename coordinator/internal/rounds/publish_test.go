@@ -5,9 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
@@ -54,7 +55,7 @@ func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.R
 // is true, and 0 otherwise.
 func evaluation(right bool) model.Evaluation {
 	e := model.Evaluation{Examples: 2, Correct: 2, Loss: 1 << 20,
-		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins)}
+		Positives: make([]int64, eval.Bins), Negatives: make([]int64, eval.Bins)}
 	e.Positives[600], e.Negatives[400] = 1, 1
 	if !right {
 		e.Correct, e.Positives, e.Negatives = 0, e.Negatives, e.Positives

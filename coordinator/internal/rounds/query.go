@@ -10,8 +10,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/query"
 	"choir.example/internal/present/format"
 	"choir.example/internal/reasons"

@@ -7,7 +7,7 @@ import (
 
 	"choir.example/internal/present/format"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/timetable"
 	"choir.example/internal/reasons"
@@ -106,7 +106,7 @@ func (rs *Rounds) scheduledPlan(
 		return review.Plan{}
 	}
 	if s.StartsOver(j) {
-		return review.Plan{Anew: true, Why: "the last run's model could not be evaluated"}
+		return review.Plan{FromScratch: true, Why: "the last run's model could not be evaluated"}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
 	// This is a regular run, not a trial. Never leave plan.Why empty. The plan could then equal the

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/memory"

@@ -3,7 +3,7 @@ package rounds
 import (
 	"context"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 )
 
 // failureTime returns the timestamp for a Raft command that may make a job fail. A recurring job

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -27,10 +27,10 @@ import (
 	"choir.example/coordinator/internal/meter"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/tasks"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // Config configures Rounds.

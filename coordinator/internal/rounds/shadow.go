@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
 	choirv1 "choir.example/proto/choir/v1"

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 )

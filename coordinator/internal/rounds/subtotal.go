@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

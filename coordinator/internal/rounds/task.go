@@ -1,7 +1,7 @@
 package rounds
 
 import (
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

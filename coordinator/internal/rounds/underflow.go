@@ -1,8 +1,8 @@
 package rounds
 
 import (
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/family"
 )
 

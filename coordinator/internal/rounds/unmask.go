@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/secagg"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"golang.org/x/sync/errgroup"

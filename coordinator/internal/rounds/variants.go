@@ -3,7 +3,7 @@ package rounds
 import (
 	"context"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
 	"choir.example/internal/platform/memory"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
@@ -100,7 +100,7 @@ func TestARunFromScratchThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 		t.Fatal(err)
 	}
 	j := &state.Job{Name: "mine", State: state.JobRunning, Spec: spec, Grouping: 1, Began: 5,
-		Plan: review.Plan{Anew: true}, Fixed: [][]string{{"a", "b", "c", "d", "e"}},
+		Plan: review.Plan{FromScratch: true}, Fixed: [][]string{{"a", "b", "c", "d", "e"}},
 		Rounds: []*state.Round{
 			{Number: 4, Kind: choirv1.RoundKind_ROUND_KIND_EVALUATE, Phase: state.PhaseClosed}}}
 	if _, kind, _ := nextRoundKind(j); kind != choirv1.RoundKind_ROUND_KIND_STATISTICS {

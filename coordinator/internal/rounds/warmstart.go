@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"

@@ -13,7 +13,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/model"

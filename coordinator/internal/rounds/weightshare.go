@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/weight"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -88,11 +88,11 @@ func (r Record) Refuse(at time.Time, kind Kind) Refusal {
 // StillRefused reports whether a file was rejected and no file has been imported since.
 func (r Record) StillRefused() bool { return r.Refusal.Kind != "" && r.Refusal.files == r.files }
 
-// UsualGap estimates the longest normal wait between imports. It looks at the days on which data
+// TypicalGap estimates the longest normal wait between imports. It looks at the days on which data
 // arrived, in the eight weeks before the last arrival. It returns the second-longest gap between
 // those days, because the longest may be a holiday. It returns 0 if data arrived on fewer than four
 // days.
-func (r Record) UsualGap() time.Duration {
+func (r Record) TypicalGap() time.Duration {
 	if bits.OnesCount64(r.days) < minDays {
 		return 0
 	}

@@ -369,7 +369,7 @@ func (c *collection) checkAll(out *Draft) error {
 			return err
 		}
 		all.Rows, all.First = all.Rows+s.Rows, append(all.First, s.First...)
-		for _, text := range slices.Concat(s.Warnings, s.Doubts) {
+		for _, text := range slices.Concat(s.Warnings, s.SeparatorWarnings) {
 			if !strings.HasPrefix(text, e.name+":") {
 				text = e.name + ": " + text
 			}

@@ -34,7 +34,7 @@ func Read(
 	how.AsIs, how.Unlabelled = true, true
 	skipped, err := kind.ReadForScoring(r, name, &s, how, file,
 		func(_ int, row schemas.Row) error { return each(file, row) })
-	for _, text := range slices.Concat(skipped.Warnings, skipped.Doubts) {
+	for _, text := range slices.Concat(skipped.Warnings, skipped.SeparatorWarnings) {
 		warn(text)
 	}
 	if err == nil && skipped.Rows > how.SkipBad && len(skipped.First) > 0 {

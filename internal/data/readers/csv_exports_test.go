@@ -192,11 +192,11 @@ func TestAmbiguousDecimalComma(t *testing.T) {
 		}
 		return skipped
 	}
-	if got := read("12,500").Doubts; len(got) != 1 ||
+	if got := read("12,500").SeparatorWarnings; len(got) != 1 ||
 		!strings.HasPrefix(got[0], "column price: all 2 numbers") {
 		t.Errorf("doubts %q", got)
 	}
-	if got := read("12,5").Doubts; got != nil {
+	if got := read("12,5").SeparatorWarnings; got != nil {
 		t.Errorf("doubts %q", got)
 	}
 }

@@ -9,8 +9,8 @@ type Pending struct {
 	// numeric values.
 	Rows int `json:"rows"`
 	// true if the flagged values are too small or missing; false if too large
-	Small  bool `json:"small,omitempty"`
-	Mended int  `json:"mended,omitempty"` // number of flagged values that have been corrected
+	Small     bool `json:"small,omitempty"`
+	Corrected int  `json:"mended,omitempty"` // number of flagged values that have been corrected
 }
 
 // Corrects reports whether replacing the value `before` with `after` corrects a flagged error of
@@ -30,7 +30,7 @@ func (p Pending) Corrects(before, after float64) bool {
 
 // Ended reports whether at least 90% of the flagged values have been corrected. It does not require
 // all of them, because some may have been correct from the start, such as a genuinely large order.
-func (p Pending) Ended() bool { return p.Rows > 0 && 10*p.Mended >= 9*p.Rows }
+func (p Pending) Ended() bool { return p.Rows > 0 && 10*p.Corrected >= 9*p.Rows }
 
 // withRows records how many values the warning has flagged, and returns w.
 func (w *Warning) withRows(rows int) *Warning {

@@ -58,7 +58,7 @@ func TestPendingCorrections(t *testing.T) {
 	if !small.Corrects(0, 12.5) || small.Corrects(12.5, 1) || (Pending{}).Corrects(1250, 1) {
 		t.Error("numbers that were too small")
 	}
-	if (Pending{Rows: 10, Mended: 8}).Ended() || !(Pending{Rows: 10, Mended: 9}).Ended() {
+	if (Pending{Rows: 10, Corrected: 8}).Ended() || !(Pending{Rows: 10, Corrected: 9}).Ended() {
 		t.Error("a warning ends at nine tenths")
 	}
 }

@@ -21,8 +21,8 @@ type Skipped struct {
 	Further   []string `json:"further_columns,omitempty"`
 	Absent    []string `json:"absent_columns,omitempty"`
 
-	// Doubts holds warnings about columns whose decimal separator may be a thousands separator.
-	Doubts []string `json:"doubts,omitempty"`
+	// SeparatorWarnings names columns whose decimal separator may be a thousands separator.
+	SeparatorWarnings []string `json:"doubts,omitempty"`
 	// Warnings holds validation warnings, including those about ambiguous values.
 	Warnings []string `json:"warnings,omitempty"`
 	// OneLabel holds a warning if a boolean label has only one of its two values, despite many

@@ -13,5 +13,5 @@ func Summary(path string, s Skipped) (texts []string) {
 	if s.OneLabel != "" {
 		texts = append(texts, s.OneLabel)
 	}
-	return slices.Concat(texts, s.Warnings, s.Doubts)
+	return slices.Concat(texts, s.Warnings, s.SeparatorWarnings)
 }

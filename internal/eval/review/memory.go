@@ -8,8 +8,9 @@ type Memory struct {
 	// ServedRows is the number of rows in the served release's training window, including rows that
 	// arrived after training. AnewRows is the value that ServedRows had when a model was last
 	// trained from scratch.
-	ServedRows, AnewRows int64 `json:",omitempty"`
-	SinceAnew            int   `json:",omitempty"` // runs since the last training from scratch
+	ServedRows   int64 `json:",omitempty"`
+	ScratchRows  int64 `json:"AnewRows,omitempty"`
+	SinceScratch int   `json:"SinceAnew,omitempty"` // runs since the last training from scratch
 
 	// Renewal is the outcome of the last trial that recomputed the column statistics. Window is the
 	// outcome of the last trial that trained on a different range of rows.
@@ -59,9 +60,9 @@ func (m *Memory) End(p Plan, r Run) {
 	if r.Review == nil || p.Trial && !r.Released {
 		return
 	}
-	m.ServedRows, m.SinceAnew = r.Review.WindowRows, m.SinceAnew+1
-	if p.Anew || m.AnewRows == 0 {
-		m.AnewRows, m.SinceAnew = m.ServedRows, 0
+	m.ServedRows, m.SinceScratch = r.Review.WindowRows, m.SinceScratch+1
+	if p.FromScratch || m.ScratchRows == 0 {
+		m.ScratchRows, m.SinceScratch = m.ServedRows, 0
 	}
 }
 

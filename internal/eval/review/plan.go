@@ -28,9 +28,9 @@ type Plan struct {
 	// Judge selects the validation rows that are used for early stopping and for deciding whether
 	// to release the model.
 	Judge Window `json:",omitzero"`
-	// Anew is true if the run trains from scratch. It then starts with a round that recomputes the
+	// FromScratch is true if the run trains from scratch. It then starts with a round that recomputes the
 	// column statistics.
-	Anew bool `json:",omitempty"`
+	FromScratch bool `json:"Anew,omitempty"`
 	// Trial is true for an extra run that immediately follows another run, to test a different
 	// range of rows or new column statistics.
 	Trial bool `json:",omitempty"`
@@ -51,6 +51,6 @@ func (p Plan) Message() *choirv1.RunPlan {
 	if p == (Plan{}) {
 		return nil
 	}
-	return &choirv1.RunPlan{Train: p.Train.Message(), Judge: p.Judge.Message(), Anew: p.Anew,
+	return &choirv1.RunPlan{Train: p.Train.Message(), Judge: p.Judge.Message(), Anew: p.FromScratch,
 		Trial: p.Trial, Margin: p.Margin, Why: p.Why}
 }

@@ -58,7 +58,7 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 		return Plan{Train: p.Train, Judge: p.Train}, due
 	case due:
 		return Plan{Train: p.Train, Judge: p.validationWindow(p.Ended),
-			Anew: p.needsRetraining()}, true
+			FromScratch: p.needsRetraining()}, true
 	case !p.Plan.Trial:
 		if plan, ok = p.statisticsTrial(now); !ok {
 			plan, ok = p.windowTrial(now)
@@ -68,18 +68,18 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	case p.Plan.isStatisticsTrial():
 		plan, ok = p.windowTrial(now)
 		ok = ok && plan.Margin == shrinkMargin
-	case p.Plan.Margin == shrinkMargin && p.Plan.Anew && p.Window.Lost && !p.Restarts:
+	case p.Plan.Margin == shrinkMargin && p.Plan.FromScratch && p.Window.Lost && !p.Restarts:
 		// The last trial dropped old rows and trained from scratch, but its model was not released.
 		// The job's fixed number of rounds may have been too small for a new model to match the
 		// served one. Repeat the trial, this time starting from the served model.
 		plan = p.Plan
-		plan.Anew = false
+		plan.FromScratch = false
 		return plan, true
 	}
 	if !ok {
 		return Plan{}, false
 	}
-	plan.Trial, plan.Anew = true, true
+	plan.Trial, plan.FromScratch = true, true
 	return plan, true
 }
 
@@ -95,7 +95,7 @@ func (p Plan) isStatisticsTrial() bool { return p.Margin == renewMargin }
 // overfitting. Training a new ensemble also takes only a few more rounds than extending the old
 // one.
 func (p Past) needsRetraining() bool {
-	return p.Restarts && (p.Grows || p.SinceAnew >= maxWarmStarts || 4*p.ServedRows >= 5*p.AnewRows)
+	return p.Restarts && (p.Grows || p.SinceScratch >= maxWarmStarts || 4*p.ServedRows >= 5*p.ScratchRows)
 }
 
 // validationWindow returns the range of recent rows on which to evaluate a run. It assumes that the
@@ -116,7 +116,7 @@ func (p Past) validationWindow(at int64) Window {
 // It does not change the range of training rows.
 func (p Past) statisticsTrial(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
-	if !misfit || p.Plan.Anew || p.Renewal.Lost && !p.mayRetry(p.Renewal, p.Review.CheckedRows) {
+	if !misfit || p.Plan.FromScratch || p.Renewal.Lost && !p.mayRetry(p.Renewal, p.Review.CheckedRows) {
 		return Plan{}, false
 	}
 	what := "column " + column

@@ -121,7 +121,7 @@ func TestAChangeOnDay180IsTriedWithinTwoRuns(t *testing.T) {
 			trial, since = w.day(600, 3, false), 1200
 		}
 		rows := float64(len(w.losses)) * float64(trial.Train.Newest) / 1e6
-		if !trial.Anew || trial.Judge.Newest > trial.Train.Newest || rows < since/2 || rows > since*2 {
+		if !trial.FromScratch || trial.Judge.Newest > trial.Train.Newest || rows < since/2 || rows > since*2 {
 			t.Errorf("seed %d: %+v has %.0f rows, want about %.0f", seed, trial, rows, since)
 		}
 	}
@@ -160,10 +160,10 @@ func TestMisfitStatisticsAreRenewedOnTheSameRows(t *testing.T) {
 	w := newWorld(1)
 	w.day(5000, 1, false)
 	p := w.past
-	p.Plan.Anew = false
+	p.Plan.FromScratch = false
 	p.Review.CheckedRows, p.Review.Columns = 1000, []Column{{Name: "km", Beyond: 500}}
 	plan, ok := Next(p, 1, false)
-	if !ok || !plan.Anew || plan.Train != p.Train || plan.Margin > 0 {
+	if !ok || !plan.FromScratch || plan.Train != p.Train || plan.Margin > 0 {
 		t.Errorf("got %+v, want a run anew on the same rows", plan)
 	}
 	p.Plan = plan
@@ -186,8 +186,8 @@ func TestWhenAnOrdinaryRunTrainsFromScratch(t *testing.T) {
 		"fixed rounds":        {Past{Grows: true}, 0, 0, false},
 	} {
 		c.past.Memory = Memory{Run: Run{Review: &Review{Rows: []int64{1000}}}, ServedRows: 1000,
-			AnewRows: c.rows, SinceAnew: c.runs}
-		if plan, _ := Next(c.past, 1, true); plan.Anew != c.wantsAnew || plan.Trial {
+			ScratchRows: c.rows, SinceScratch: c.runs}
+		if plan, _ := Next(c.past, 1, true); plan.FromScratch != c.wantsAnew || plan.Trial {
 			t.Errorf("%s: %+v", name, plan)
 		}
 	}
@@ -221,7 +221,7 @@ func TestALostTrialOfOneKindDoesNotHoldBackTheOther(t *testing.T) {
 	}
 
 	w.past.Window = Tried{}
-	w.run(Plan{Trial: true, Anew: true, Margin: renewMargin}, w.review(0), false)
+	w.run(Plan{Trial: true, FromScratch: true, Margin: renewMargin}, w.review(0), false)
 	if plan, ok := Next(w.past, 1, false); !ok || plan.Margin != shrinkMargin {
 		t.Errorf("after a lost renewal, a change gives %+v", plan)
 	}
@@ -234,7 +234,7 @@ func TestAJobWithFixedRoundsTrainsOnIfItsTrialFromScratchLoses(t *testing.T) {
 	}
 	p.Restarts = false
 	plan, ok := Next(p, 1, false)
-	if !ok || !plan.Trial || plan.Anew || plan.Train != p.Plan.Train {
+	if !ok || !plan.Trial || plan.FromScratch || plan.Train != p.Plan.Train {
 		t.Errorf("got %+v after %+v", plan, p.Plan)
 	}
 }

@@ -70,7 +70,7 @@ func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 func Default(network *model.Network) Config {
 	usual := family.Part(network.Family())
 	return Config{Network: network, Batch: 1, Pass: model.TrainConfig{Epochs: 1},
-		Passes: int(cmp.Or(usual.UsualRounds, defaultPasses)),
+		Passes: int(cmp.Or(usual.DefaultRounds, defaultPasses)),
 		Stop: stopping.Rule{Patience: cmp.Or(usual.Patience, defaultPatience),
 			MinGain: defaultMinGain, LossFirst: network.Spec().Layers[0].Tails > 0}}
 }

@@ -110,11 +110,11 @@ type Part struct {
 	// "use recommend: neural". If it is empty, they suggest removing the key from the job file.
 	Instead string
 	Rounds  uint64 // maximum number of useful training rounds; 0 means no limit
-	// UsualRounds is a model family's default limit on the number of rounds, if it has one. It
+	// DefaultRounds is a model family's default limit on the number of rounds, if it has one. It
 	// applies to jobs without a `rounds` setting. Such a job stops early after `Patience` rounds
 	// without improvement.
-	UsualRounds uint64
-	Patience    uint32
+	DefaultRounds uint64
+	Patience      uint32
 	// Inputs is set if a model family supports only one way of encoding columns as model inputs. It
 	// names that encoding, which becomes the default for the job's `inputs` setting.
 	Inputs string

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -83,7 +84,7 @@ func TestWhichSumsRepeat(t *testing.T) {
 		"counts": {fedavg.Settings{Head: model.Head{Recommend: "counts"}}, [3]bool{true, true, true}},
 		"both":   {fedavg.Settings{Head: model.Head{Recommend: "both"}}, [3]bool{true, false, true}},
 	} {
-		c.settings.Privacy.Updates = fedavg.UpdatesMasked
+		c.settings.Privacy.Updates = mechanism.Masked
 		spec := tensors(t, c.settings)
 		spec.EveryRounds = 5
 		d := Declare(spec)

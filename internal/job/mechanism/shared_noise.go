@@ -27,7 +27,7 @@ const SharedRounds = 100
 var sharedNoiseKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: sharedGuarantee,
 	Part: capability.Part{Role: capability.Protection, Key: "privacy.noise", Name: "shared noise",
 		Needs:   capability.ExampleGradients | capability.Rounds | capability.OneGradient,
-		Instead: "remove privacy.noise", UsualRounds: SharedRounds}}
+		Instead: "remove privacy.noise", DefaultRounds: SharedRounds}}
 
 // SharesNoise reports whether the job uses shared noise, in which each node adds only part of the
 // noise that differential privacy requires.

@@ -2,6 +2,7 @@ package updatecodec
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -17,9 +18,9 @@ const bandsPerLogit = 16
 // are therefore narrower than necessary, and are merged. The outer bins matter for rare labels, and
 // stay separate.
 func bandEdges() (edges []int) {
-	const half = model.Bins / 2
+	const half = eval.Bins / 2
 	band := func(j int) int { return bandsPerLogit * j / (half - j) }
-	for edge := range model.Bins + 1 {
+	for edge := range eval.Bins + 1 {
 		j := max(edge-half, half-edge)
 		if j == 0 || j == half || band(j) != band(j-1) {
 			edges = append(edges, edge)

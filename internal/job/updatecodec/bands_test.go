@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/eval"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -57,11 +58,11 @@ func TestCoarseTreesUnderMasks(t *testing.T) {
 // scored evaluates normally distributed logits centred on middle. The logits of positives are
 // higher by 1.
 func scored(rng *rand.Rand, middle float64) model.Evaluation {
-	e := model.Evaluation{Examples: 2000, Positives: make([]int64, model.Bins),
-		Negatives: make([]int64, model.Bins)}
+	e := model.Evaluation{Examples: 2000, Positives: make([]int64, eval.Bins),
+		Negatives: make([]int64, eval.Bins)}
 	for i := range e.Examples {
 		z := middle + rng.NormFloat64() + float64(i%2)
-		[][]int64{e.Negatives, e.Positives}[i%2][int((z/(1+math.Abs(z))+1)*model.Bins/2)]++
+		[][]int64{e.Negatives, e.Positives}[i%2][int((z/(1+math.Abs(z))+1)*eval.Bins/2)]++
 	}
 	return e
 }

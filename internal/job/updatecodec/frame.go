@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // frame defines the layout of the masked updates of one secure aggregation group. It converts each

@@ -12,10 +12,10 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
-var usualMasks = mechanism.MasksOf(fedavg.Privacy{Updates: fedavg.UpdatesMasked})
+var usualMasks = mechanism.MasksOf(fedavg.Privacy{Updates: mechanism.Masked})
 
 func must[T any](v T, err error) func(testing.TB) T {
 	return func(t testing.TB) T {

@@ -37,7 +37,7 @@ const (
 )
 
 func maskedJob(t *testing.T, schema string, s fedavg.Settings) jobspec.Job {
-	s.Privacy.Updates = fedavg.UpdatesMasked
+	s.Privacy.Updates = mechanism.Masked
 	return must(jobspec.Parse(&choirv1.JobSpec{Name: "job", Schema: []byte(schema), WeightCap: 1 << 20,
 		MinimumCohort: 3, Algorithm: must(jobspec.Encode(&s))(t)}, nil))(t)
 }
@@ -254,7 +254,7 @@ func TestGuardWhichJobsAreRotated(t *testing.T) {
 		s := fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{64, 64}},
 			Compression: fedavg.Compression{Codec: fedavg.CodecAdaptive}}
 		c.change(&s)
-		s.Privacy.Updates = fedavg.UpdatesMasked
+		s.Privacy.Updates = mechanism.Masked
 		s.Privacy = must(protect.Plan(s.Privacy, 3))(t)
 		job := maskedJob(t, yesOrNo, s).WithSteps([]int32{-40})
 		declared := jobspec.Declare(&choirv1.JobSpec{Algorithm: must(jobspec.Encode(&s))(t)})

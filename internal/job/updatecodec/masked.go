@@ -9,7 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/canon"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // Masked is the Adder for a masked round. It sums the updates of each secure aggregation group, and

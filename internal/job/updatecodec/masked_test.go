@@ -12,9 +12,9 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/secagg"
 	"choir.example/model"
 	"choir.example/model/task"
-	"choir.example/privacy/secagg"
 )
 
 // vectors returns a training round with one vector on a grid from -limit to limit.

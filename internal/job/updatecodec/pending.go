@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/secagg"
 	"choir.example/model"
-	"choir.example/privacy/secagg"
 )
 
 // PendingUpdate is an update that a node has computed but cannot mask yet, because the node has not

@@ -5,7 +5,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/weight"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // ExactRows returns the exact number of rows from which an update was computed. This is normally

@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/encoding/hadamard"
 	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/encoding/seeds"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // This file compresses masked updates in jobs that use the adaptive codec. It follows Bonawitz et

@@ -10,7 +10,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 const rotatedLength = 5000

@@ -7,7 +7,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // Round holds everything about a round's updates that secure aggregation needs. It is derived only

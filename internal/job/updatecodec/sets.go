@@ -9,7 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/canon"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // A node's training update may be summed with the updates of any members of its group. Its

@@ -223,7 +223,7 @@ func (t *Terms) recurrence() string {
 	}
 	if t.Table != "" && t.record.MayRenew() {
 		text += fmt.Sprintf("; up to %d trials with the same number of rounds may follow a run",
-			audit.MostTrials)
+			audit.MaxTrials)
 	}
 	return text + "; a run is repeated sooner if it fails or if too few nodes evaluate its model"
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/audit"
 )
 
@@ -14,9 +15,9 @@ func TestRecurrenceNamesTrialsAndRepeats(t *testing.T) {
 		masks                   audit.Masks
 		renews, trials, repeats bool
 	}{
-		{privacy: audit.Unprotected, trials: true, repeats: true},
-		{privacy: audit.Unprotected, masks: masks, repeats: true},
-		{privacy: audit.Unprotected, masks: masks, renews: true, trials: true, repeats: true},
+		{privacy: mechanism.None, trials: true, repeats: true},
+		{privacy: mechanism.None, masks: masks, repeats: true},
+		{privacy: mechanism.None, masks: masks, renews: true, trials: true, repeats: true},
 		{privacy: `{"protect":"example"}`, renews: true},
 	} {
 		var terms Terms

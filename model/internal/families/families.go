@@ -75,7 +75,7 @@ func Part(layers []nn.LayerSpec) capability.Part {
 	r, layer := familyOf(layers)
 	// Each round adds one tree, so a tree model normally needs as many rounds as it has trees.
 	if layer >= 0 && layers[layer].Trees > 0 {
-		r.part.UsualRounds = uint64(layers[layer].Trees)
+		r.part.DefaultRounds = uint64(layers[layer].Trees)
 	}
 	return r.part
 }

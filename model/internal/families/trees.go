@@ -23,7 +23,7 @@ const TreesKind = "trees"
 
 var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
 	Offers: capability.Native | capability.Learning,
-	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
+	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, DefaultRounds: 400, Patience: 20,
 	Instead: "use a neural network"}
 
 // Defaults and limits for boosted trees. Space for the full number of trees is reserved in memory,

@@ -32,7 +32,7 @@ func AddAffectedModels(
 	for _, r := range all.GetDoubtful() {
 		release := store.OwnedRelease{Model: r.Model, Version: r.Version}
 		if slices.ContainsFunc(r.Lessons, read) && !slices.Contains(o.Releases, release) {
-			o.DoubtfulReleases = append(o.DoubtfulReleases, release)
+			o.UncertainReleases = append(o.UncertainReleases, release)
 		}
 	}
 	for _, j := range all.GetJobs() {

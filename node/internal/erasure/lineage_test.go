@@ -36,7 +36,7 @@ func TestReleasesThatLearnt(t *testing.T) {
 	jobs := []*choirv1.LearntJob{{Job: "before", Lessons: all[0].Lessons},
 		{Job: "after", Lessons: all[1].Lessons}}
 	AddAffectedModels(o, &choirv1.LearntReply{Releases: all[:4], Doubtful: all[3:], Jobs: jobs}, sent)
-	got := fmt.Sprint(o.Releases, o.DoubtfulReleases, o.Jobs)
+	got := fmt.Sprint(o.Releases, o.UncertainReleases, o.Jobs)
 	if got != "[{m 2} {m 4}] [{m 6}] [after]" {
 		t.Errorf("releases, doubtful ones and jobs: %s", got)
 	}

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/secagg"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

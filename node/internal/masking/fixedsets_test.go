@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"choir.example/internal/job/weight"
+	"choir.example/internal/secagg"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

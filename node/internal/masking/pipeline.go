@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

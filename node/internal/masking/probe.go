@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 )
 
 // errNoProbe is returned if the coordinators ask a restarted node for a probe, which is a masked

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"choir.example/internal/secagg"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/secagg"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

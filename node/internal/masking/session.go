@@ -11,8 +11,8 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/secagg"
 	"choir.example/privacy/seal"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -11,7 +11,7 @@ import (
 
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/platform/shred"
-	"choir.example/privacy/secagg"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/rpc"
 	"choir.example/internal/sealedfile"
-	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -53,7 +53,7 @@ func openJournal(dir string) (*Journal, error) {
 	if damaged {
 		sealedfile.RecordRepair(dir, journalFile, "damaged lines were dropped")
 	}
-	if err := j.rewrite(); !store.IsDiskFull(err) {
+	if err := j.rewrite(); !diskspace.IsFull(err) {
 		return j, err
 	}
 	// The disk is too full to rewrite the journal. Continue with the old file; the next write tries
@@ -213,7 +213,7 @@ func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome s
 // writeOutcome saves a journal entry whose outcome has changed. It ignores a disk-full error,
 // because the entry stays in memory and the next successful write saves it.
 func (j *Journal) writeOutcome(s Sent) error {
-	if err := j.write(s); !store.IsDiskFull(err) {
+	if err := j.write(s); !diskspace.IsFull(err) {
 		return err
 	}
 	return nil

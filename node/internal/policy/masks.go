@@ -13,10 +13,10 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/reasons"
+	"choir.example/internal/secagg"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
-	"choir.example/privacy/secagg"
 )
 
 // Masks returns the weakest secure aggregation settings that the policy allows.

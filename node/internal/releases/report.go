@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
-	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -20,7 +20,7 @@ func publicReason(err error) *reasons.Reason {
 	if why, ok := errors.AsType[*refusal.Error](err); ok {
 		return why.Public
 	}
-	if store.IsDiskFull(err) {
+	if diskspace.IsFull(err) {
 		return reasons.New(reasons.DiskFull)
 	}
 	return reasons.New(reasons.InstallFailed)

@@ -17,6 +17,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/codec"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
@@ -278,7 +279,7 @@ func TestNodesWithUnevenDataTrain(t *testing.T) {
 		nodetest.Header+strings.Repeat("30,100,red,1,1\n", 5))
 	u = b.do(b.task(nil))
 	if e := u.Evaluations[0]; e.Examples != 5 ||
-		!slices.Equal(e.Negatives, make([]int64, model.Bins)) || slices.Max(u.Vectors[0]) == 0 {
+		!slices.Equal(e.Negatives, make([]int64, eval.Bins)) || slices.Max(u.Vectors[0]) == 0 {
 		t.Errorf("one class: %+v", u)
 	}
 }

@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 
+	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/secagg"
 	"choir.example/model"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
-	"choir.example/node/store"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -61,7 +61,7 @@ func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 		public = reasons.New(reasons.NoUnusedRows)
 	} else if errors.Is(why, masking.ErrDamaged) {
 		public = reasons.New(reasons.MaskingRefused, masking.ErrDamaged)
-	} else if store.IsDiskFull(why) {
+	} else if diskspace.IsFull(why) {
 		public = reasons.New(reasons.DiskFull)
 	}
 	setReason(d, public)

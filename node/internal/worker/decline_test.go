@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/internal/secagg"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/nodetest"
@@ -14,7 +15,6 @@ import (
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/secagg"
 )
 
 // The node reports to the coordinators which peer's shares could not be decrypted.

@@ -7,12 +7,12 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/secagg"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
 	"choir.example/node/store"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -8,12 +8,12 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/reasons"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
-	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -121,7 +121,7 @@ func (w *Worker) perform(
 	got, err := w.send(ctx, t, h, payload, to, progress)
 	if err != nil {
 		w.Outbox.HasUnacked = true
-		if store.IsDiskFull(err) {
+		if diskspace.IsFull(err) {
 			w.Decline(ctx, t, err)
 		}
 		return fmt.Errorf("deliver update (kept in the spool): %w", err)

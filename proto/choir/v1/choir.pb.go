@@ -3991,7 +3991,7 @@ type ExchangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Step  Step                   `protobuf:"varint,2,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"`
-	// The node's message for the step (canonical encoding, privacy/secagg). It is empty for
+	// The node's message for the step (canonical encoding, internal/secagg). It is empty for
 	// STEP_INPUT. Returned shares are encrypted to the task's keys.
 	Message []byte `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	WaitMs  uint64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the coordinator may wait before replying; at most 30,000
@@ -4077,7 +4077,7 @@ func (x *ExchangeRequest) GetValidates() bool {
 type ExchangeReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Step  Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"` // the current step; if it equals the request's step, the node repeats the call
-	// The coordinator's input for the next step (canonical encoding, privacy/secagg). For
+	// The coordinator's input for the next step (canonical encoding, internal/secagg). For
 	// STEP_CONFIRM it is the set of survivors as a big-endian bitmap of 8 bytes.
 	Question []byte `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
 	Over     bool   `protobuf:"varint,3,opt,name=over,proto3" json:"over,omitempty"` // true if the attempt needs nothing more from this node

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
@@ -160,7 +161,7 @@ func (r *builder) readJob(record audit.Record) {
 			j.Masks = (*Masks)(&m)
 		}
 		if p, err := x.Mechanism(); err == nil && x.Protects() {
-			j.Privacy, j.Unit, j.SharedNoise = &p, audit.Unit(p), newSharedNoise(p)
+			j.Privacy, j.Unit, j.SharedNoise = &p, mechanism.Unit(p), newSharedNoise(p)
 		}
 		if x.IsQuery() {
 			r.add(&j.Events, "query submitted by %s; minimum cohort: %d", x.By, x.MinimumCohort)
@@ -175,7 +176,7 @@ func (r *builder) readJob(record audit.Record) {
 	case *audit.SchemaExtended:
 		r.add(&r.job(x.Job).Events, "%s", oversight.DescribeExtension(x))
 	case *audit.StartModel:
-		r.add(&r.job(x.Job).Events, audit.UncoveredStart)
+		r.add(&r.job(x.Job).Events, mechanism.WarmStartCaveat)
 	case *audit.Baseline:
 		if x.Start != [32]byte{} {
 			r.add(&r.job(x.Job).Events, "continued training from release %d of model %s", x.Version, x.Model)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/audit"
 )
 
@@ -14,7 +15,7 @@ func maskedRecords(rounds uint64) []audit.Record {
 		&audit.Decision{Action: audit.DecidePolicy, Masks: audit.Masks{HideAmong: 2, Colluders: 1}},
 		&audit.Decision{Action: audit.DecidePolicy, Required: true},
 		&audit.JobSubmitted{Job: "j"},
-		&audit.JobTerms{Job: "j", Privacy: audit.Unprotected,
+		&audit.JobTerms{Job: "j", Privacy: mechanism.None,
 			Masks: audit.Masks{HideAmong: 2, Colluders: 1}}}
 	terms := audit.GroupTerms{Threshold: 3, HideAmong: 2, Colluders: 1}
 	for n := uint64(1); n <= rounds; n++ {

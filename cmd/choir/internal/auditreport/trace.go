@@ -214,7 +214,7 @@ func (tr *Tracer) release(r *audit.Released) ReleaseTrace {
 			x.StartRelease = releaseName(s.Model, s.Version)
 		} else if s != nil {
 			x.StartFile, x.SubmittedBy = hex.EncodeToString(s.Blob[:]), cmp.Or(x.SubmittedBy, s.By)
-			x.CopyOf, x.MayBeCopy = originModel(t.Origin), t.Doubtful
+			x.CopyOf, x.MayBeCopy = originModel(t.Origin), t.Uncertain
 		}
 		out.Trainings = append(out.Trainings, x)
 	}
@@ -267,7 +267,7 @@ func (tr *Tracer) Node(node string) (*NodeTrace, error) {
 			n.Recalled = append(n.Recalled, releaseName(r.Model, r.Version))
 		}
 	}
-	for _, r := range influenced.Doubtful {
+	for _, r := range influenced.Uncertain {
 		if !slices.Contains(n.Releases, releaseName(r.Model, r.Version)) {
 			n.PossibleReleases = append(n.PossibleReleases, releaseName(r.Model, r.Version))
 		}

@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/audit"
 )
 
 // updatedRecords returns a log in which release 1 comes from unmasked round 1, and release 2 from
 // rounds 1 and 2, of which round 2 is masked. A second job update follows both releases.
 func updatedRecords() []audit.Record {
-	plain := audit.JobTerms{Job: "j", Purpose: "offers", Privacy: audit.Unprotected}
+	plain := audit.JobTerms{Job: "j", Purpose: "offers", Privacy: mechanism.None}
 	masked := plain
 	masked.Masks = audit.Masks{HideAmong: 2}
 	pricing := masked

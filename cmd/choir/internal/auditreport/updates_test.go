@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/audit"
 )
 
@@ -14,7 +15,7 @@ func TestPageShowsRoundsUnderTheirTerms(t *testing.T) {
 	story := maskedRecords(1)
 	masked := *story[4].(*audit.JobTerms)
 	masked.Purpose, masked.Scope = "pricing", audit.Scope{Table: "t", Columns: []string{"x", "z"}}
-	plain := audit.JobTerms{Job: "j", Purpose: "offers", Privacy: audit.Unprotected,
+	plain := audit.JobTerms{Job: "j", Purpose: "offers", Privacy: mechanism.None,
 		Scope: audit.Scope{Table: "t", Columns: []string{"x", "y"}}}
 	r := New(slices.Replace(story, 4, 5, []audit.Record{&plain,
 		&audit.Decision{Action: audit.DecideApprove, Job: "j", Officer: "olga", Terms: plain.Digest()},

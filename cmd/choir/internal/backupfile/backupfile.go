@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"choir.example/internal/usererr"
-	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -17,15 +17,15 @@ func WithHint(err error) error {
 		err  error
 		hint string
 	}{
-		{node.ErrHoldsRows,
+		{store.ErrHoldsRows,
 			"first delete the node's existing imports (choir data list shows them), or restore into the " +
 				"directory of a new node"},
 		{seal.ErrRecipient, "pass the age identity file that decrypts the backup with --identity, or " +
 			"the backup's passphrase with --passphrase-file"},
-		{node.ErrDamagedBackup,
+		{store.ErrDamagedBackup,
 			"use another copy of the backup, or run choir data backup again on the original node"},
-		{node.ErrNoBackup, "create a backup with choir data backup"},
-		{node.ErrNoSchema, "there is nothing to back up; import rows with choir data import"},
+		{store.ErrNoBackup, "create a backup with choir data backup"},
+		{store.ErrNoSchema, "there is nothing to back up; import rows with choir data import"},
 		{seal.ErrBadRecipient,
 			"an age recipient (public key) starts with age1; run age-keygen to create an identity and its " +
 				"recipient"},

@@ -56,7 +56,7 @@ func TestBackupHints(t *testing.T) {
 	if err := errors.Join(err, w.Close()); err != nil {
 		t.Fatal(err)
 	}
-	restore := func(s *node.Store, b []byte, unlock seal.Unlock) error {
+	restore := func(s *store.Store, b []byte, unlock seal.Unlock) error {
 		_, err := s.Restore(t.Context(), bytes.NewReader(b), unlock, 0, nil)
 		return err
 	}

@@ -42,7 +42,7 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 		defer l.mu.Unlock()
 		return l.files.Put(ctx, t, s, rows)
 	}
-	l.Doubtful = func(path string, skipped validate.Skipped) {
+	l.Warn = func(path string, skipped validate.Skipped) {
 		texts := validate.Summary(path, skipped)
 		if _, seen := warned.LoadOrStore(path+strings.Join(texts, "\n"), true); !seen {
 			rowsfile.PrintWarnings(t, skipped, withSetFlags("--numbers 1.249,5 or 1,249.5"))

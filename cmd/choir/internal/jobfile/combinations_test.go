@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/testutil/tier"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"

@@ -3,8 +3,8 @@ package jobfile
 import (
 	"fmt"
 
-	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -35,7 +35,7 @@ func (s *Submission) couldBeMasked() bool {
 	// Copy the resolved privacy settings, so that the noise level does not have to be calibrated
 	// again.
 	masked.file.Privacy = settings.Privacy
-	masked.file.Privacy.Updates = fedavg.UpdatesMasked
+	masked.file.Privacy.Updates = mechanism.Masked
 	_, err = masked.resolve()
 	return err == nil
 }

@@ -9,6 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 
@@ -38,7 +39,7 @@ func TestMasksAloneMakeAJob(t *testing.T) {
 }
 
 func TestNoColludersIsWrittenAsZero(t *testing.T) {
-	b, err := yamlfile.Encode(fedavg.Privacy{Colluders: fedavg.NoColluders})
+	b, err := yamlfile.Encode(fedavg.Privacy{Colluders: mechanism.NoColluders})
 	if string(b) != "colluders: 0\n" || err != nil {
 		t.Errorf("%q, %v", b, err)
 	}

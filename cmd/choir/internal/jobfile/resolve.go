@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"

@@ -11,7 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/model"
-	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -47,7 +47,7 @@ func refusesOnFewRows(t *testing.T) {
 		for at := 1; at < len(s.Members); at++ {
 			s.sellAt(at, "car", 16, 1)
 		}
-		rows := s.Node("shop-1").Tables().List()[0].Rows[node.Validation]
+		rows := s.Node("shop-1").Tables().List()[0].Rows[store.Validation]
 		if n := s.pass(); n.Release == 0 || !slices.Equal(n.Refused, []string{"shop-1"}) || rows >= 100 {
 			s.t.Errorf("release %d is refused by %v, want shop-1 on its %d rows; the job says %q",
 				n.Release, n.Refused, rows, n.Reason)
@@ -59,15 +59,15 @@ func refusesOnFewRows(t *testing.T) {
 // lower their fares, so the next release is evaluated on the newest rows of three shops.
 func showsBasis(t *testing.T) {
 	tell(t, 4, yearSchema("car, van"), "", func(s *story) {
-		all := s.rows(node.Validation)
+		all := s.rows(store.Validation)
 		if got := s.basis("all", 4); got != all {
 			s.t.Errorf("%d rows stand behind the first release, want %d", got, all)
 		}
 		s.closeShops("shop-1")
-		old := s.rows(node.Validation)
+		old := s.rows(store.Validation)
 		s.sell("car", 12)
 		s.pass()
-		fresh := s.rows(node.Validation) - old
+		fresh := s.rows(store.Validation) - old
 		if got := s.basis("the newest", 3); got < fresh/2 || got > fresh {
 			s.t.Errorf("%d rows stand behind the next, want most of the %d new ones", got, fresh)
 		}
@@ -78,9 +78,9 @@ func showsBasis(t *testing.T) {
 // After a change of fares, old rows would make each round look worse than the one before.
 func stopsOnNewest(t *testing.T) {
 	tell(t, 3, yearSchema("car, van"), "", func(s *story) {
-		old := s.rows(node.Validation)
+		old := s.rows(store.Validation)
 		s.sell("car", 12)
-		fresh, judged := int64(s.rows(node.Validation)-old), int64(0)
+		fresh, judged := int64(s.rows(store.Validation)-old), int64(0)
 		s.pass()
 		job, err := s.Operator().GetJob(s.t.Context(), &choirv1.GetJobRequest{Name: "j"})
 		must(s.t, err)
@@ -200,9 +200,9 @@ func awaitsOfficer(t *testing.T) {
 	tell(t, 3, schema("car, van"), "", func(s *story) {
 		s.choir(seal.RoleOfficer, "cluster", "policy", "--officer", "required")
 		s.choir(seal.RoleOfficer, "job", "approve", "j", "--yes")
-		cars := s.rows(node.Train) + s.rows(node.Validation)
+		cars := s.rows(store.Train) + s.rows(store.Validation)
 		s.sell("bus", 40)
-		buses := s.rows(node.Train) + s.rows(node.Validation) - cars
+		buses := s.rows(store.Train) + s.rows(store.Validation) - cars
 		s.choir(seal.RoleOperator, "job", "update", "j", writeJob(s.t, schema("car, van, bus"),
 			linearJob+"purpose: buses\nevery: 48h\nstudent_rows: 1\nstudent_epochs: 1"))
 		if n := s.pass(); n.Rounds == 0 || leftOutRows(n) != buses {

@@ -18,7 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/statuscmd"
 	"choir.example/cmd/choir/internal/workflow/replay"
 	"choir.example/internal/testutil/testseed"
-	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 
 	"github.com/alecthomas/kong"
@@ -126,7 +126,7 @@ func (s *story) sellSome(at, n int, vehicle string, base, unit float64) {
 }
 
 // rows returns the number of rows in a split across all running nodes.
-func (s *story) rows(part node.Part) (n int) {
+func (s *story) rows(part store.Part) (n int) {
 	for _, m := range s.Members {
 		if !m.Offline() {
 			n += s.Node(m.Name).Tables().List()[0].Rows[part]

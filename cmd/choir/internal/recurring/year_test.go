@@ -26,7 +26,7 @@ import (
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -171,7 +171,7 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 	d.validation = make([]int, len(y.Members))
 	for i, m := range y.Members {
 		if !m.Offline() {
-			d.validation[i] = y.Node(m.Name).Tables().List()[0].Rows[node.Validation]
+			d.validation[i] = y.Node(m.Name).Tables().List()[0].Rows[store.Validation]
 		}
 	}
 	time.Sleep(6 * time.Second) // until the nodes have checked their new rows

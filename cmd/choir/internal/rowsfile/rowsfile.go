@@ -189,7 +189,7 @@ func PrintWarnings(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, warning := range skipped.Warnings {
 		fmt.Fprintf(t.Err, "warning: %s\n", warning)
 	}
-	for _, warning := range skipped.Doubts {
+	for _, warning := range skipped.SeparatorWarnings {
 		fmt.Fprintf(t.Err,
 			"warning: %s; if points or commas separate thousands, read the file again with %s\n", warning,
 			numbers)

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node"
+	"choir.example/node/store"
 )
 
 // loadImages imports a directory, or a file that may refer to images by path, into a table.
@@ -46,10 +47,10 @@ type imageInliner struct {
 
 func (e imageInliner) Import(
 	ctx context.Context, file io.Reader, src node.Source,
-) (node.Imported, error) {
+) (store.Imported, error) {
 	as, err := withStoredDialect(ctx, e.loader, e.schema.Name, src)
 	if err != nil {
-		return node.Imported{}, err
+		return store.Imported{}, err
 	}
 	rows := rowsfile.Embed(file, src.Name, e.schema, readers.Format(src.Format), as.CSV)
 	src.Format, src.Size, src.Unrelated = data.Format(rows.Format), 0, true
@@ -57,7 +58,7 @@ func (e imageInliner) Import(
 	got, err := e.loader.Import(ctx, rows, src)
 	skipped, refused := rows.End()
 	if refused != nil {
-		return got, usererr.WithKind(refused, node.ErrNotImported)
+		return got, usererr.WithKind(refused, store.ErrNotImported)
 	}
 	// This command found no validation warnings in the file, so report the node's warnings instead.
 	// The node may find more, because it can compare the file with its stored rows.

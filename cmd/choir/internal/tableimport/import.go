@@ -54,7 +54,7 @@ type Command struct {
 	// likelyTables holds the tables that the file seems to be meant for, if no flag names one. They
 	// record a rejection.
 	likelyTables []string
-	preview      *node.Imported // if not nil, receives the result
+	preview      *store.Imported // if not nil, receives the result
 }
 
 // Help returns the detailed help text.
@@ -155,7 +155,7 @@ func (c *Command) isIDX() (bool, error) {
 
 // source returns the options for reading the file.
 func (c *Command) source() (node.Source, error) {
-	src := node.Source{Name: filepath.Base(c.File), Part: node.Part(c.Part)}
+	src := node.Source{Name: filepath.Base(c.File), Part: store.Part(c.Part)}
 	if c.File == "-" {
 		src.Name = "standard input"
 	}
@@ -189,7 +189,7 @@ func (c *Command) source() (node.Source, error) {
 	if err != nil || c.Shares == "" {
 		return src, err
 	}
-	if src.Shares, err = node.ParseShares(c.Shares); err != nil {
+	if src.Shares, err = store.ParseShares(c.Shares); err != nil {
 		return src, usererr.Usage("--shares: "+err.Error(), "")
 	}
 	return src, nil
@@ -204,9 +204,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // Preview returns what importing the file into one table would do. It stores and prints nothing.
-func (c Command) Preview(ctx context.Context) (node.Imported, error) {
+func (c Command) Preview(ctx context.Context) (store.Imported, error) {
 	c.DryRun = true
-	c.preview = new(node.Imported)
+	c.preview = new(store.Imported)
 	err := c.importToNode(ctx, &cli.Terminal{Out: io.Discard, Err: io.Discard})
 	return *c.preview, err
 }
@@ -285,9 +285,9 @@ func (c *Command) importToTable(
 type loader interface {
 	Tables(ctx context.Context) ([]store.Table, error)
 	SetDialect(ctx context.Context, d dialects.Dialect) error
-	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
+	Import(ctx context.Context, file io.Reader, src node.Source) (store.Imported, error)
 	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
-		src node.Source) (node.Imported, error)
+		src node.Source) (store.Imported, error)
 }
 
 // load imports the file into a table.
@@ -306,7 +306,7 @@ func (c *Command) load(
 	}
 	meter := cli.NewMeter(t.Err, "importing "+src.Name)
 	watched := cli.WithProgress(file, src.Size, meter)
-	var got node.Imported
+	var got store.Imported
 	if c.Labels == "" {
 		got, err = h.Import(ctx, watched, src)
 	} else {
@@ -331,7 +331,7 @@ func (c *Command) load(
 // report prints the result of the import. It includes the node's name, because the context may
 // select a different node than the user expects.
 func (c *Command) report(
-	ctx context.Context, t *cli.Terminal, h loader, table string, got node.Imported,
+	ctx context.Context, t *cli.Terminal, h loader, table string, got store.Imported,
 ) error {
 	file, err := c.ReadConfig()
 	if err != nil {
@@ -340,7 +340,7 @@ func (c *Command) report(
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, struct {
 			Node string `json:"node"`
-			node.Imported
+			store.Imported
 			Table  string `json:"table"`
 			DryRun bool   `json:"dry_run,omitempty"`
 		}{file.Name, got, table, c.DryRun})
@@ -376,7 +376,7 @@ func (c *Command) listBadRows(
 	src.CSV.Bad = bad.Of(src.Name)
 	_, err = src.Format.Check(file, src.Name, schema, src.CSV)
 	if err != nil {
-		err = usererr.WithKind(err, node.ErrNotImported)
+		err = usererr.WithKind(err, store.ErrNotImported)
 	}
 	if err = bad.Close(err); err != nil {
 		return err
@@ -390,10 +390,10 @@ func (c *Command) listBadRows(
 
 func (c *Command) importIDX(
 	ctx context.Context, h loader, images io.Reader, size int64, src node.Source,
-) (node.Imported, error) {
+) (store.Imported, error) {
 	labels, _, err := rowsfile.Open(c.Labels)
 	if err != nil {
-		return node.Imported{}, err
+		return store.Imported{}, err
 	}
 	defer labels.Close()
 	return h.ImportIDX(ctx, images, size, labels, src)
@@ -407,11 +407,11 @@ func importHint(err error) error {
 		return err
 	case errors.Is(err, store.ErrWhichTable):
 		return TableHint(err)
-	case errors.Is(err, node.ErrDiskFull):
+	case errors.Is(err, store.ErrDiskFull):
 		hint = "free disk space and import the file again"
 	case errors.Is(err, store.ErrTooLarge):
 		hint = "delete older imports with choir data delete, or use a 64-bit build of choir"
-	case errors.Is(err, node.ErrNotStored):
+	case errors.Is(err, store.ErrNotStored):
 		hint = "the file is valid, but the node needs more memory or disk space; provide it and import " +
 			"the file again"
 	case errors.Is(err, store.ErrOverlap):
@@ -419,7 +419,7 @@ func importHint(err error) error {
 	case errors.Is(err, store.ErrRepeatedKey):
 		hint = "if no single column is unique, use a key of several columns; see docs/how-to/keys.md"
 	case hint != "":
-	case errors.Is(err, node.ErrNotImported):
+	case errors.Is(err, store.ErrNotImported):
 		hint = "check that the file, --format and the schema match"
 	default:
 		return err // the error is not about the file's contents

@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/importlog"
 	"choir.example/node"
+	"choir.example/node/store"
 )
 
 // Each table has an import log, in which it records the files that it rejects. An import can also
@@ -76,17 +77,17 @@ type outcomeRecorder struct {
 
 func (v *outcomeRecorder) Import(
 	ctx context.Context, file io.Reader, src node.Source,
-) (node.Imported, error) {
+) (store.Imported, error) {
 	return v.record(v.loader.Import(ctx, file, src))
 }
 
 func (v *outcomeRecorder) ImportIDX(
 	ctx context.Context, images io.Reader, length int64, labels io.Reader, src node.Source,
-) (node.Imported, error) {
+) (store.Imported, error) {
 	return v.record(v.loader.ImportIDX(ctx, images, length, labels, src))
 }
 
-func (v *outcomeRecorder) record(got node.Imported, err error) (node.Imported, error) {
-	v.decided = err == nil || errors.Is(err, node.ErrNotImported)
+func (v *outcomeRecorder) record(got store.Imported, err error) (store.Imported, error) {
+	v.decided = err == nil || errors.Is(err, store.ErrNotImported)
 	return got, err
 }

@@ -232,5 +232,5 @@ func hasRows(all []store.Table, name string) bool {
 
 // CountRows returns the number of rows in all splits of a table.
 func CountRows(table store.Table) int {
-	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held] + table.Waiting
+	return table.Rows[store.Train] + table.Rows[store.Validation] + table.Rows[store.Held] + table.Waiting
 }

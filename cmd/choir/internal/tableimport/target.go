@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/node"
+	"choir.example/node/store"
 )
 
 // target is the node's data that an import goes to. In a dry run, SetSchema only records the
@@ -67,7 +68,7 @@ func (d target) Schema(ctx context.Context) (*schemas.Schema, error) {
 
 func (d target) Import(
 	ctx context.Context, file io.Reader, src node.Source,
-) (node.Imported, error) {
+) (store.Imported, error) {
 	if d.pending == nil {
 		return d.Controller.Import(ctx, file, src)
 	}
@@ -76,7 +77,7 @@ func (d target) Import(
 
 func (d target) ImportIDX(
 	ctx context.Context, images io.Reader, length int64, labels io.Reader, src node.Source,
-) (node.Imported, error) {
+) (store.Imported, error) {
 	if d.pending == nil {
 		return d.Controller.ImportIDX(ctx, images, length, labels, src)
 	}

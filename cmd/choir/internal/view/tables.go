@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/internal/present/format"
-	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -60,17 +59,17 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 			fmt.Fprintf(w, "table %s: cannot be opened\n", table.Name)
 		default:
 			fmt.Fprintf(w, "table %s: %s for training, %d for validation, %d held out\n", table.Name,
-				format.Count(table.Rows[node.Train], "row"),
-				table.Rows[node.Validation], table.Rows[node.Held])
+				format.Count(table.Rows[store.Train], "row"),
+				table.Rows[store.Validation], table.Rows[store.Held])
 		}
 		if table.Waiting > 0 {
 			fmt.Fprintf(w, "table %s also has %s waiting for an outcome\n", table.Name,
 				format.Count(table.Waiting, "row"))
 		}
-		for _, warning := range table.Doubts {
+		for _, warning := range table.Warnings {
 			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, warning)
 		}
-		if len(table.Doubts) > 0 {
+		if len(table.Warnings) > 0 {
 			fmt.Fprintln(w, "hint: if those rows are correct, send them again with --as-is (over HTTP, "+
 				"add ?as_is to the URL). If they are wrong, send corrected rows with the same keys. If the "+
 				"table has no key column, remove the whole import with choir data delete instead (all rows "+

@@ -412,7 +412,7 @@ func (f *rowReader) checkLabelsAndNumbers() error {
 	}
 	warnings := f.fields.thousandsWarnings(f.schema)
 	if config.DecimalComma {
-		f.skipped.Doubts = warnings
+		f.skipped.SeparatorWarnings = warnings
 		return nil
 	}
 	if len(warnings) > 0 {

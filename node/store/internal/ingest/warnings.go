@@ -125,7 +125,7 @@ func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
 			// warning replaces. Keep the old warning's counts, because the values that it flagged
 			// still need correcting.
 			if hasRecentWarnings(r, now) && old.Small == p.Small {
-				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
+				p.Rows, p.Corrected = p.Rows+old.Rows, old.Corrected
 			}
 			pending[d.Column] = p
 		}
@@ -282,7 +282,7 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 func countCorrection(r *engine.ImportRecord, column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]
-	p.Mended++
+	p.Corrected++
 	r.Pending[column] = p
 	if !p.Ended() {
 		return

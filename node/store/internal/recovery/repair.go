@@ -15,8 +15,8 @@ type Repair struct {
 	Table string `json:"table"`
 	Rows  int    `json:"rows"` // number of rows that remain
 	Lost  []Loss `json:"lost,omitempty"`
-	// Mended describes the damaged parts, other than rows, that the repair rewrites.
-	Mended   []string `json:"mended,omitempty"`
+	// Repaired describes the damaged parts, other than rows, that the repair rewrites.
+	Repaired []string `json:"mended,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 	Failed   string   `json:"failed,omitempty"` // why the table was not repaired, and what to do
 	// Blocked describes damage outside the table, and what to do about it. Such damage prevents the
@@ -33,7 +33,7 @@ type Loss struct {
 }
 
 // Sound reports whether the table needed no repair.
-func (r *Repair) Sound() bool { return len(r.Lost)+len(r.Mended) == 0 && r.Failed == "" }
+func (r *Repair) Sound() bool { return len(r.Lost)+len(r.Repaired) == 0 && r.Failed == "" }
 
 // noteLost adds the given count to the number of rows that an import has lost.
 func (r *Repair) noteLost(of *engine.ImportRecord, rows int) {
@@ -141,7 +141,7 @@ func (r *Repair) noteIndex(index *table.IndexRepair, warning string) {
 }
 
 func (r *Repair) noteRepaired(part string) {
-	if !slices.Contains(r.Mended, part) {
-		r.Mended = append(r.Mended, part)
+	if !slices.Contains(r.Repaired, part) {
+		r.Repaired = append(r.Repaired, part)
 	}
 }

@@ -37,10 +37,10 @@ type Owned struct {
 	// ReleasesUnknown holds the reason.
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
-	// DoubtfulReleases lists other releases that may also have been trained on the owner's rows.
+	// UncertainReleases lists other releases that may also have been trained on the owner's rows.
 	// Each may be a copy of a model that used those rows. This cannot be checked, because the audit
 	// log does not record the original model's weights.
-	DoubtfulReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
+	UncertainReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
 	// Jobs lists the jobs for which the coordinators still store intermediate models (from
 	// individual rounds) that were trained on the owner's rows.
 	Jobs []string `json:"jobs,omitempty"`

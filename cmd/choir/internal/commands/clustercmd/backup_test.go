@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 
 	"choir.example/coordinator"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 )
 

@@ -17,7 +17,7 @@ import (
 
 // tableImport is an import together with the name of its table.
 type tableImport struct {
-	node.Import
+	store.Import
 	Table string `json:"table"`
 }
 
@@ -65,7 +65,7 @@ func tableOfImport(ctx context.Context, h *node.Controller, id string) string {
 	// error then.
 	tables, imports, _ := listData(ctx, h, "")
 	imports = slices.DeleteFunc(imports, func(i tableImport) bool { return i.ID != id })
-	if len(tables) < 2 || len(imports) != 1 || id == node.FeedbackID {
+	if len(tables) < 2 || len(imports) != 1 || id == store.FeedbackID {
 		return ""
 	}
 	return imports[0].Table

@@ -99,8 +99,8 @@ func printRepairs(w io.Writer, all []store.Repair, dryRun bool) {
 		if r.Sound() || r.Failed != "" {
 			continue
 		}
-		if len(r.Mended) > 0 {
-			fmt.Fprintf(w, "table %s: %s %s\n", r.Table, repaired, strings.Join(r.Mended, ", "))
+		if len(r.Repaired) > 0 {
+			fmt.Fprintf(w, "table %s: %s %s\n", r.Table, repaired, strings.Join(r.Repaired, ", "))
 		}
 		for _, l := range r.Lost {
 			fmt.Fprintf(w, "table %s: %s %s\n", r.Table, dropped, describeLoss(l))

@@ -17,17 +17,17 @@ func printTrainedModels(w io.Writer, node string, o *store.Owned) {
 		fmt.Fprintf(w, "cannot determine which releases were trained on these rows (%s); run choir "+
 			"audit trace --node %s to list all releases trained on this node's data\n", o.ReleasesUnknown,
 			node)
-	case len(o.Releases)+len(o.DoubtfulReleases) == 0:
+	case len(o.Releases)+len(o.UncertainReleases) == 0:
 		fmt.Fprintln(w, "no release was trained on these rows")
 	case len(o.Releases) > 0:
 		fmt.Fprintf(w, "releases trained on these rows: %s\nerasure does not change these releases; to "+
 			"replace them, recall the releases and train the model again\n", releaseNames(o.Releases))
 	}
-	if len(o.DoubtfulReleases) > 0 {
+	if len(o.UncertainReleases) > 0 {
 		fmt.Fprintf(w, "releases that may have been trained on these rows: %s (they may be copies of "+
 			"older models; this cannot be checked, because the audit log does not record the older "+
 			"models' weights)\n",
-			releaseNames(o.DoubtfulReleases))
+			releaseNames(o.UncertainReleases))
 	}
 	if len(o.Jobs) > 0 {
 		fmt.Fprintf(w, "jobs with stored models trained on these rows: %s; run choir job delete to "+

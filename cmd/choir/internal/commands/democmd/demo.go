@@ -1,4 +1,4 @@
-// Package democmd implements the flags and output of `choir demo`. Package simulate/demo runs the
+// Package democmd implements the flags and output of `choir demo`. Package demo runs the
 // demo's federation.
 package democmd
 
@@ -14,10 +14,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/demo"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/secagg"
 	"choir.example/internal/usererr"
-	"choir.example/privacy/secagg"
-	"choir.example/simulate/demo"
 )
 
 // Command implements `choir demo`.

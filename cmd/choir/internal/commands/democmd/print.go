@@ -5,8 +5,8 @@ import (
 	"io"
 	"path/filepath"
 
+	"choir.example/cmd/choir/internal/demo"
 	"choir.example/internal/present/format"
-	"choir.example/simulate/demo"
 )
 
 // printDemo prints the demo's result as human-readable text.

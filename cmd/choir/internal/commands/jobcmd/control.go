@@ -9,7 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"

@@ -8,7 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )

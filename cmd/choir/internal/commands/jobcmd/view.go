@@ -7,7 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"

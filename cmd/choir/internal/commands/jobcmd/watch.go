@@ -16,7 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/usererr"

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )

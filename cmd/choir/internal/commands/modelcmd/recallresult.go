@@ -11,7 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/coordinator/state"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -102,7 +102,7 @@ func (r *recallResult) addLineage(log *recallLog) {
 			d.Parent.Version, d.Same, recalled(d.Released), slices.Contains(log.Copies, d.Released),
 			d.Round})
 	}
-	for _, d := range log.Doubtful {
+	for _, d := range log.Uncertain {
 		if !recalled(d) {
 			r.Uncertain = append(r.Uncertain, uncertainView{d.Model, d.Version})
 		}

@@ -27,6 +27,7 @@ import (
 	"choir.example/internal/present/theme"
 	"choir.example/internal/usererr"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -116,7 +117,7 @@ func (r report) Facts() []theme.Fact {
 	if n := len(r.Sent); n > 0 {
 		sent.Value, sent.Note = r.Sent[n-1].Time.UTC().Format(time.DateOnly), "job "+r.Sent[n-1].Job
 	}
-	rows := r.Rows[node.Train] + r.Rows[node.Validation] + r.Rows[node.Held]
+	rows := r.Rows[store.Train] + r.Rows[store.Validation] + r.Rows[store.Held]
 	for _, table := range r.Tables {
 		rows += table.Waiting
 	}

@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -99,7 +100,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		s.CertificateExpires.UTC().Format(time.RFC3339))
 	printAlerts(t.Out, s.Alerts, c.reader(s))
 	fmt.Fprintf(t.Out, "holds %s for training, %d for validation, %d held out",
-		format.Count(s.Rows[node.Train], "row"), s.Rows[node.Validation], s.Rows[node.Held])
+		format.Count(s.Rows[store.Train], "row"), s.Rows[store.Validation], s.Rows[store.Held])
 	if s.Schema != "" && len(s.Tables) < 2 {
 		fmt.Fprintf(t.Out, ", with schema %s", s.Schema)
 	}
@@ -126,7 +127,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
 	}
 	printUnlessAlerted(t.Out, s.Alerts, "damaged: ", s.Damaged)
-	for _, m := range s.Mended {
+	for _, m := range s.Repaired {
 		fmt.Fprintf(t.Out, "repaired %s on %s: %s\n", m.File, m.Time.Format(time.DateOnly), m.How)
 	}
 	printUnlessAlerted(t.Out, s.Alerts, "", s.Fork)

@@ -209,7 +209,8 @@ func (b *batcher) warn(skipped validate.Skipped) {
 				"measured from the absent column %s\n", c.Name, c.Since)
 		}
 	}
-	rowsfile.PrintSkipped(b.t, validate.Skipped{Warnings: skipped.Warnings, Doubts: skipped.Doubts})
+	rowsfile.PrintSkipped(b.t, validate.Skipped{Warnings: skipped.Warnings,
+		SeparatorWarnings: skipped.SeparatorWarnings})
 	for _, u := range b.unknownValues[:min(len(b.unknownValues), maxBadRowsShown)] {
 		fmt.Fprintf(b.t.Err, "warning: %s:%d: column %s: %s; %s", b.name, u.line, u.column, u.reason,
 			u.treatedAs)

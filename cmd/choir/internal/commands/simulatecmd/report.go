@@ -71,10 +71,10 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 			"report": files.Page, "csv": files.Table, "figures": files.Figures,
 			"rounds": files.Rounds, "markdown": files.Markdown, "latex": files.LaTeX,
 			"setups": summarizeSetups(r), "unfinished": append([]string{}, unfinished...),
-			"warnings": append([]string{}, r.Doubts()...),
+			"warnings": append([]string{}, r.Warnings()...),
 		})
 	}
-	if err := printSetups(t.Out, r, r.Doubts()); err != nil {
+	if err := printSetups(t.Out, r, r.Warnings()); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(t.Out, "tables: %s, %s\nreport: %s\n", files.Markdown, files.LaTeX,

@@ -131,12 +131,12 @@ func (c *sweepCommand) shard() (shardChoice, error) {
 func (c *sweepCommand) printResult(
 	t *cli.Terminal, loader *experimentfile.Loader, r *sweep.Result, rejected, failed []failedCell,
 ) (err error) {
-	warnings := loader.Unprinted(r.Report.Doubts())
+	warnings := loader.Unprinted(r.Report.Warnings())
 	if c.JSON() {
 		err = cli.PrintJSON(t.Out, map[string]any{
 			"cells": r.Total, "share": r.Cells, "done": len(r.Runs), "skipped": r.Skipped,
 			"failed": append(rejected, failed...), "setups": summarizeSetups(r.Report),
-			"report": r.Page, "warnings": append([]string{}, r.Report.Doubts()...),
+			"report": r.Page, "warnings": append([]string{}, r.Report.Warnings()...),
 		})
 	} else if err = printSetups(t.Out, r.Report, warnings); err == nil && r.Page != "" {
 		_, err = fmt.Fprintf(t.Out, "report: %s\n", r.Page)

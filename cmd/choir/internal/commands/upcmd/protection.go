@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/names"

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 )
 
 func TestOnlyStrongerProtectionPausesAJob(t *testing.T) {
@@ -11,7 +12,7 @@ func TestOnlyStrongerProtectionPausesAJob(t *testing.T) {
 	private := func(epsilon float64, user, noise string) p {
 		return p{Protect: fedavg.ProtectExample, Epsilon: epsilon, Delta: 1e-5, User: user, Noise: noise}
 	}
-	masked := func(hideAmong int) p { return p{Updates: fedavg.UpdatesMasked, HideAmong: hideAmong} }
+	masked := func(hideAmong int) p { return p{Updates: mechanism.Masked, HideAmong: hideAmong} }
 	for name, c := range map[string]struct {
 		has, want     p
 		pause, newJob bool

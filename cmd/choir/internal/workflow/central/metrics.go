@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 	"choir.example/model/recommend"
 	"choir.example/model/task"
@@ -89,7 +90,7 @@ func (e *evaluator) atChance(r *Result) bool {
 			auc = &x.Value
 		}
 	}
-	chance := model.ChanceOf(set.Y, set.Classes)
+	chance := eval.ChanceOf(set.Y, set.Classes)
 	return !chance.Beaten(byName["accuracy"], byName["log_loss"], auc)
 }
 
@@ -133,7 +134,7 @@ func (e *evaluator) evaluate(p *model.Predictor, set *recommend.Queries) (out Me
 // regressionMetrics evaluates a model with a squared loss. A binary label also gets an AUC.
 func regressionMetrics(outputs []float32, set *recommend.Queries) (out Metrics, err error) {
 	if set.Classes <= 2 {
-		if auc, err := model.AUC(model.Scores(outputs, set.Classes), set.Y); err == nil {
+		if auc, err := model.AUC(eval.Scores(outputs, set.Classes), set.Y); err == nil {
 			out = append(out, Metric{"auc", auc})
 		} else if !errors.Is(err, model.ErrOneClass) {
 			return nil, err

@@ -11,7 +11,7 @@ import (
 // loadRetail reads purchase histories and builds examples in the format that the architecture
 // needs.
 func loadRetail(s Source) (*Dataset, error) {
-	h, err := samples.OnlineRetail(s.Dir, recommend.LeastItems)
+	h, err := samples.OnlineRetail(s.Dir, recommend.MinItems)
 	if err != nil {
 		return nil, err
 	}

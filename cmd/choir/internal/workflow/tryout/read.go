@@ -123,7 +123,7 @@ func (c Config) readRows(file File, each func(line int, row schemas.Row) error) 
 			s.Notes = append(s.Notes, fmt.Sprintf("skipped rows with no value for the label %s: %d in %s",
 				c.Schema.Label, s.NoOutcome, file.Path))
 		}
-		hasWarnings := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != "" ||
+		hasWarnings := s.Rows > 0 || len(s.SeparatorWarnings) > 0 || len(s.Warnings) > 0 || s.OneLabel != "" ||
 			s.NoOutcome > 0
 		if err == nil && hasWarnings && c.Skipped != nil {
 			c.Skipped(s)

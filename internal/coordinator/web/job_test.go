@@ -1,0 +1,43 @@
+package web
+
+import (
+	"testing"
+
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
+
+	"google.golang.org/protobuf/proto"
+)
+
+func TestJobPageLeadsWithKeyFacts(t *testing.T) {
+	for setting, tile := range map[string]string{`"labelDelay":"14d"`: "Label delay</dt><dd>14d",
+		`"history":{"by":["node"],"horizon":"7d","step":"1d"}`: "Horizon</dt><dd>7d"} {
+		s := site(t)
+		j := s.state.Jobs["purchase"]
+		spec := j.MustSpec()
+		spec.Schema = []byte(`{"name":"t","unit":"row","label":"units",
+			"columns":[{"name":"at","kind":"time"},
+			{"name":"x","kind":"boolean"},{"name":"units","kind":"numeric","min":0,"max":9}],` +
+			setting + `}`)
+		if _, err := schemas.ParseSchema(spec.Schema); err != nil {
+			t.Fatal(err)
+		}
+		j.Spec, _ = proto.Marshal(spec)
+		j.Rounds, j.Wakes = nil, 2*60*60*1000
+		body := page(t, s, "/jobs/purchase")
+		want(t, body, tile, "Label</dt><dd>units", "Protection</dt><dd>unmasked", "<dd>02:00 UTC")
+		never(t, body, "next run at")
+	}
+}
+
+func TestAHaltedJobOffersNoCommandToResume(t *testing.T) {
+	s := site(t)
+	j := s.state.Jobs["purchase"]
+	j.State = state.JobPaused
+	want(t, page(t, s, "/jobs/purchase"), "choir job resume purchase")
+	j.Halted = "halted by olga"
+	for _, target := range []string{"/jobs", "/jobs/purchase"} {
+		want(t, page(t, s, target), j.Halted)
+		never(t, page(t, s, target), "job resume")
+	}
+}

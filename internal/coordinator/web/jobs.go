@@ -1,0 +1,52 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/runs"
+)
+
+// jobRow is one row in the list of jobs.
+type jobRow struct {
+	Name, State, Model string
+	Notice, NextRun    string
+	Release            uint64
+	Latest             runs.Run
+}
+
+type jobsBody struct {
+	Rows  []jobRow
+	Pager pager
+}
+
+func jobs(r *http.Request, s *state.State) (view, error) {
+	all := s.ListedJobs()
+	b := jobsBody{Pager: pageBy(r, "from", runRows, len(all))}
+	for _, name := range pageSlice(b.Pager, all) {
+		j := s.Jobs[name]
+		spec, err := j.JobSpec()
+		if err != nil {
+			return view{}, err
+		}
+		row := jobRow{Name: name, State: j.Shown(), Model: spec.Model, NextRun: nextRunOf(j),
+			Latest: runs.Of(s.RunStatuses(j, 1))[0]}
+		row.Release, _ = s.Result(j)
+		if notice := noticeOf(s, j); row.Latest.Reason == "" || j.Halted != "" ||
+			!strings.Contains(notice, row.Latest.Reason) {
+			row.Notice = format.Shorten(notice, maxNote)
+		}
+		b.Rows = append(b.Rows, row)
+	}
+	return view{"jobs", "jobs", "Jobs", b}, nil
+}
+
+// nextRunOf returns the time of a resting job's next run, and "" for other jobs.
+func nextRunOf(j *state.Job) string {
+	if j.Shown() != state.JobResting {
+		return ""
+	}
+	return formatMinute(j.Wakes)
+}
