@@ -125,6 +125,10 @@ func TestConsoleCommandsWorkWhenCopied(t *testing.T) {
 			}
 		}
 	}
+	status, _, _ := choir(t, "status", "--context", s.contextOf(t, seal.RoleOperator, "otto"))
+	if want := "choir job approve second --context OFFICER_CONTEXT"; !strings.Contains(status, want) {
+		t.Errorf("choir status does not offer %s: %s", want, status)
+	}
 	mustRun(append(approve, "--yes")...)
 }
 

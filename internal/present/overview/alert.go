@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"encoding/json"
+
 	"choir.example/internal/present/advice"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -11,10 +13,21 @@ type Alert struct {
 	Fix advice.Text
 }
 
-// Message returns the alert as it is sent to clients, with the fix as a sentence.
+// Message returns the alert as it is sent to clients.
 func (a Alert) Message() *choirv1.Concern {
 	a.Cure = a.Fix.String()
+	a.Concern.Fix, _ = json.Marshal(a.Fix) // marshalling strings cannot fail
 	return a.Concern
+}
+
+// Address rewrites the fixes of received alerts for a reader, whose flags their commands then have.
+func Address(alerts []*choirv1.Concern, reader advice.Context) {
+	for _, c := range alerts {
+		var fix advice.Text
+		if json.Unmarshal(c.Fix, &fix) == nil {
+			c.Cure = fix.In(reader)
+		}
+	}
 }
 
 // Messages returns the Message of each alert.

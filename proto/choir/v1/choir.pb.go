@@ -21106,6 +21106,7 @@ type Concern struct {
 	Nodes         []string               `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"` // the first 20 affected nodes, sorted by name
 	NodeCount     uint32                 `protobuf:"varint,8,opt,name=node_count,json=nodeCount,proto3" json:"node_count,omitempty"`
 	Jobs          []string               `protobuf:"bytes,330,rep,name=jobs,proto3" json:"jobs,omitempty"` // all affected jobs, sorted by name; job and model describe the first
+	Fix           []byte                 `protobuf:"bytes,401,opt,name=fix,proto3" json:"fix,omitempty"`   // cure with its commands as values: the JSON of internal/present/advice.Text
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21199,6 +21200,13 @@ func (x *Concern) GetNodeCount() uint32 {
 func (x *Concern) GetJobs() []string {
 	if x != nil {
 		return x.Jobs
+	}
+	return nil
+}
+
+func (x *Concern) GetFix() []byte {
+	if x != nil {
+		return x.Fix
 	}
 	return nil
 }
@@ -22992,7 +23000,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fReleasePoint\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12,\n" +
-	"\bpromised\x18\x03 \x01(\v2\x10.choir.v1.FigureR\bpromised\"\xd3\x01\n" +
+	"\bpromised\x18\x03 \x01(\v2\x10.choir.v1.FigureR\bpromised\"\xe6\x01\n" +
 	"\aConcern\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x12\n" +
@@ -23003,7 +23011,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05nodes\x18\a \x03(\tR\x05nodes\x12\x1d\n" +
 	"\n" +
 	"node_count\x18\b \x01(\rR\tnodeCount\x12\x13\n" +
-	"\x04jobs\x18\xca\x02 \x03(\tR\x04jobs*q\n" +
+	"\x04jobs\x18\xca\x02 \x03(\tR\x04jobs\x12\x11\n" +
+	"\x03fix\x18\x91\x03 \x01(\fR\x03fix*q\n" +
 	"\tRoundKind\x12\x1a\n" +
 	"\x16ROUND_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ROUND_KIND_STATISTICS\x10\x01\x12\x14\n" +
