@@ -12,7 +12,7 @@ type Context struct {
 	Role string
 	Dir  string // the value of --context
 	// Config and Node are the values of --config and --node. Like Dir, they apply to the commands
-// that act on a node only if Role is empty, which means that the reader owns the node.
+	// that act on a node only if Role is empty, which means that the reader owns the node.
 	Config, Node string
 }
 
