@@ -69,7 +69,9 @@ stop_last
 
 # The third coordinator returns with the old binary.
 choir=$old coordinator 3
-check "the status names the old coordinator" soon says 'upgrade choir on c3' "$new" status
+# The status can name it only while it responds, and it stops when it meets the newer log.
+advice() { cat c3.log && "$new" status; }
+check "the old coordinator is refused" soon says 'upgrade choir on c3|newer version' advice
 check "the others train on" trains 3 2
 stop_last
 coordinator 3
