@@ -238,10 +238,7 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 	for _, n := range t.data.Tables {
 		examples.Ids = append(examples.Ids, uint32(n))
 	}
-	needs := uint32(0)
-	if n := jobspec.Needs(settings); n > protocol.Oldest {
-		needs = n
-	}
+	needs := max(protocol.Floor, jobspec.Needs(settings))
 	minN, attempts := t.aggregator.roundRequirements()
 	return &choirv1.JobSpec{
 		Name: jobName, Protocol: needs, Model: jobName, Algorithm: algorithm, Examples: examples,

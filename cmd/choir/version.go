@@ -37,8 +37,8 @@ func (versionCommand) Help() string {
 	return `Shows the version, the platform, the protocol version and the compute kernels in use (go, avx2,
 avx512 or neon). choir uses the fastest kernels unless the environment variable CHOIR_KERNEL selects
 others, which is useful for tests and bug reports. The protocol shown is the newest that this
-version supports; all older protocols are supported too. With -o json, the command also lists the
-modules that the binary was built from, with their checksums.
+version supports. With -o json, the command also lists the modules
+that the binary was built from, with their checksums.
 
 Example: choir version -o json`
 }

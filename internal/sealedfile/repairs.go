@@ -19,8 +19,6 @@ const RepairsDir = "mended"
 const repairRetention = 30 * 24 * time.Hour
 
 // Repaired records that a damaged or missing file was repaired.
-//
-// The public type node.Mended is an alias of this type, so it must not be renamed.
 type Repaired struct {
 	File string    `json:"file"` // path relative to the node's directory
 	How  string    `json:"how"`

@@ -31,7 +31,8 @@ func (a *assessor) checkFloor() {
 	if len(nodes) > 0 {
 		a.add(&choirv1.Concern{Kind: overview.Excluded, Critical: 2*len(nodes) > len(a.Nodes),
 			Text: overview.Nodes(nodes) + ": " + problem},
-			advice.New("upgrade choir on the node; until then, it gets no tasks and no releases"),
+			advice.New("upgrade choir on the node; until then, it gets no tasks, releases, "+
+				"erasure orders or recalls"),
 			nodes...)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/tablespec"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -65,10 +66,16 @@ func (s *Submission) resolveUpdate(
 	if stored.BoundsCounts() && !stored.BoundedCounts && s.file.Protocol < protocol.Floor {
 		fresh.BoundedCounts = false
 	}
-	kept := s.keptKeys(stored, fresh, present.Keys, s.changesModel(schema))
+	table, err := tablespec.Parse(present.TableSettings)
+	if err != nil {
+		return err
+	}
+	kept := s.keptKeys(stored, fresh, present.Keys, s.changesModel(schema, table.Merged))
 	if kept, err = s.keep(stored, fresh, kept); err != nil {
 		return err
 	}
+	// The coordinator sets a job's starting release itself, and the file cannot change it.
+	kept = slices.DeleteFunc(kept, func(key string) bool { return within(key, []string{"start"}) })
 	if len(kept) > 0 {
 		fmt.Fprintf(stderr, "choir: note: the job keeps its values of these keys, which the file omits "+
 			"and which differ from today's defaults: %s; to change one, set it in the file\n",
@@ -119,10 +126,22 @@ func (s *Submission) describeAsNew(
 }
 
 // changesModel reports whether the file's schema calls for other default settings than the job's
-// schema, `before`. A new text column can do so, for example.
-func (s *source) changesModel(before *schemas.Schema) bool {
+// schema, `before`. A new text column can do so, for example. If the job has merged values, which
+// the file lacks, its lists count instead of the file's; see keepMerged.
+func (s *Submission) changesModel(before *schemas.Schema, merged bool) bool {
+	after := s.schema
+	if merged && before != nil && after != nil {
+		after = new(*after)
+		after.Columns = slices.Clone(after.Columns)
+		for _, old := range before.Columns {
+			k := schemas.ColumnIndex(after, old.Name)
+			if k >= 0 && after.Columns[k].Alike(&old) && !slices.Contains(s.ResetColumns, old.Name) {
+				after.Columns[k] = old
+			}
+		}
+	}
 	was := s.file.Complete(s.basis(before))
-	now := s.file.Complete(s.basis(s.schema))
+	now := s.file.Complete(s.basis(after))
 	return len(differingKeys(was, now)) > 0
 }
 

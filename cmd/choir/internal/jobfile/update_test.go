@@ -198,3 +198,21 @@ func TestDevicesOmitSplitBy(t *testing.T) {
 		}
 	}
 }
+
+// A third class changes the defaults of a text classifier, but the file lacks merged classes.
+func TestMergedValuesDoNotChangeTheKindOfModel(t *testing.T) {
+	read := func(classes string) *Submission {
+		path := jobFile(t, "")
+		write(t, filepath.Join(filepath.Dir(path), "toy.yaml"), `{name: toy, unit: row, label: y,
+ columns: [{name: words, kind: text}, {name: y, kind: category, categories: [`+classes+`]}]}`)
+		s, err := Read(path, Overrides{}, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	stored := read("a, b, c").schema
+	if file := read("a, b"); !file.changesModel(stored, false) || file.changesModel(stored, true) {
+		t.Error("only a class that the file has removed may change the model")
+	}
+}
