@@ -25,6 +25,11 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		}
 		one := nodeProblem{kind: overview.Excluded, model: model, job: j.Name,
 			text: "excluded from "}
+		if speaks := a.Nodes[i].Protocol; speaks > 0 && speaks < j.MustSpec().Protocol {
+			one.reason = ": the job needs a newer version of choir"
+			found.add(a.Nodes[i], one, "upgrade choir on the node")
+			continue
+		}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
 			one.reason = ": " + reasonpb.Of(d).String()
 		}

@@ -78,7 +78,7 @@ func (s *Submission) resolveUpdate(
 	kept = slices.DeleteFunc(kept, func(key string) bool { return within(key, []string{"start"}) })
 	if len(kept) > 0 {
 		fmt.Fprintf(stderr, "choir: note: the job keeps its values of these keys, which the file omits "+
-			"and which differ from today's defaults: %s; to change one, set it in the file\n",
+			"and for which a new job would get others: %s; to change one, set it in the file\n",
 			strings.Join(kept, ", "))
 	}
 	// A time limit that the job had as a fixed one stays fixed.
