@@ -204,7 +204,7 @@ func TestMergedValuesDoNotChangeTheKindOfModel(t *testing.T) {
 	read := func(classes string) *Submission {
 		path := jobFile(t, "")
 		write(t, filepath.Join(filepath.Dir(path), "toy.yaml"), "{name: toy, unit: row, label: y, "+
-			"columns: [{name: words, kind: text, length: 8, buckets: 99}, "+
+			"columns: [{name: words, kind: text, length: 8, buckets: 99, words: 1}, "+
 			"{name: y, kind: category, categories: ["+classes+"]}]}")
 		s, err := Read(path, Overrides{}, io.Discard)
 		if err != nil {
