@@ -127,9 +127,7 @@ func TestControlsWithFlowerApp(t *testing.T) {
 	x := Experiment{Partition: partition.Settings{Nodes: 1}, Rounds: 2,
 		Local: fedavg.LocalSettings{Steps: 5}, Architecture: model.Architecture{Name: "external"}}
 	x.Trainer.Command, x.Architecture.Model = python.Packaged(t, t.TempDir(), "flwr", `
-import (
-	choir, numpy
-)
+import choir, numpy
 from flwr.client import ClientApp
 from flwr.common import Message, MetricRecord, RecordDict
 app = ClientApp()
@@ -149,9 +147,7 @@ choir.serve(app, start=[numpy.zeros(1, "float32")])`)
 func TestTaskState(t *testing.T) {
 	tier.Programs.Require(t)
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 4}, "json", `
-import (
-	choir
-)
+import choir
 @choir.trainer
 def train(model, rows, task):
     assert task.state.setdefault("node", task.node) == task.node
@@ -175,9 +171,7 @@ choir.serve({"w": [0], "own": [0]})`)
 func TestTaskStateKeepsAnOptimiser(t *testing.T) {
 	tier.Python.Require(t)
 	x := withTrainer(t, withControls(), "torch", `
-import (
-	choir, numpy, torch
-)
+import choir, numpy, torch
 @choir.trainer
 def train(model, rows, task):
     adam = torch.optim.Adam(model.parameters())

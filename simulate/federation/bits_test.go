@@ -9,6 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
@@ -36,7 +37,7 @@ func TestFourBitsCostHalfOfEight(t *testing.T) {
 				var err error
 				spec.Algorithm, err = jobspec.Encode(settings)
 				s.must(err)
-				spec.Protocol = jobspec.Needs(settings)
+				spec.Protocol = protocol.Floor
 				noRelease(spec)
 			})
 			s.finish(name, 2)
@@ -77,7 +78,7 @@ func TestCodecKeepsCounts(t *testing.T) {
 				var err error
 				spec.Algorithm, err = jobspec.Encode(settings)
 				s.must(err)
-				spec.Protocol = jobspec.Needs(settings)
+				spec.Protocol = protocol.Floor
 			})
 			return s.finish(name, 2).Rounds
 		}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/reasons"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/inference"
 )
@@ -19,10 +21,12 @@ func TestStatusOfANodeThatWaitsToEnrol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	replies := map[string]error{"another daemon": errors.New("another daemon"),
+		waits: usererr.WithKind(errors.New(waits), reasons.AwaitsEnrolment)}
 	for probeErr, want := range map[string]string{waits: waits,
 		"another daemon": "the node is not enrolled"} {
 		health := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			inference.ReplyError(w, http.StatusServiceUnavailable, errors.New(probeErr))
+			inference.ReplyError(w, http.StatusServiceUnavailable, replies[probeErr])
 		}))
 		file.Name, file.Dir, file.Health = "n1", t.TempDir(), health.Listener.Addr().String()
 		_, err := Status(t.Context(), &cli.Terminal{Out: io.Discard, Err: io.Discard}, file)
