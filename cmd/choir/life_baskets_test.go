@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"choir.example/model"
+	"choir.example/node/store"
 )
 
 const (
@@ -39,7 +40,7 @@ func (l *life) cancelPurchases() bool {
 		switch {
 		case i%2 == 0:
 			line.order, line.at, line.credit = line.id, r.at+1, true
-		case l.keyed() && r.id != 0:
+		case r.id != 0: // a file updates the line, by its key or by its order and item
 			line, r.cancelled = r, true
 		default:
 			line.cancelled = true
@@ -49,7 +50,11 @@ func (l *life) cancelPurchases() bool {
 			s.train = append(s.train, line)
 		}
 	}
-	l.importOrPost(s, file)
+	if l.keyed() {
+		l.importOrPost(s, file)
+	} else if len(file) > 0 {
+		l.importExport(s, store.Train, file)
+	}
 	return true
 }
 

@@ -145,7 +145,14 @@ func (l *life) addLines() bool {
 	for range 2 {
 		var rows []*rawRow
 		for _, o := range orders {
-			rows = append(rows, l.lineOf(o, l.rng.IntN(len(l.values[s.growth])), 1))
+			line := l.lineOf(o, l.rng.IntN(len(l.values[s.growth])), 1)
+			// Without a key, an item that the order already has would update that line.
+			sameItem := func(r *rawRow) bool {
+				return r.order == line.order && l.valueOf(r) == l.valueOf(line)
+			}
+			if l.keyed() || !l.kind.baskets || !slices.ContainsFunc(s.rows(), sameItem) {
+				rows = append(rows, line)
+			}
 		}
 		l.importExport(s, "", rows)
 		l.keepWithSplits(s, rows...)

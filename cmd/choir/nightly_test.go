@@ -65,8 +65,9 @@ func (n nightly) stored() (schema string, rows int) {
 	return n.choir("data schema --config ./n1.yaml"), rows
 }
 
-// A shop drafts its schema from one month, and then imports each night for a year without any flag.
-// On twenty days, the first export that it tries contains a mistake.
+// A shop drafts its schema from one month, and then imports each night for a year. It says once
+// that its exports hold new and changed rows. On twenty days, the first export that it tries
+// contains a mistake.
 func TestAYearOfExports(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()
@@ -74,6 +75,7 @@ func TestAYearOfExports(t *testing.T) {
 		shop, start := newExportingShop(1+testseed.Of(t), nightlyOrders), time.Now().Truncate(aDay)
 		n.firstMonth(shop, start)
 		left, warnings := mistakes, 0
+		flags := "--exports rows"
 		for day := 30; day < 30+365; day++ {
 			time.Sleep(aDay)
 			tonight := shop.night(day, start.AddDate(0, 0, day))
@@ -82,7 +84,8 @@ func TestAYearOfExports(t *testing.T) {
 				n.wantNamed(day, left[0], tonight)
 				left = left[1:]
 			}
-			said, ok := n.load(tonight.csv(), "")
+			said, ok := n.load(tonight.csv(), flags)
+			flags = ""
 			if !ok {
 				n.t.Fatalf("day %d is refused: %s", day, said)
 			}

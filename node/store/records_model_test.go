@@ -248,6 +248,10 @@ func (m *shopModel) export(till int) {
 		m.take(line, done.Import.ID)
 	}
 	maps.DeleteFunc(m.rows, func(serial int, row *modelRow) bool {
+		inOrder := func(l saleLine) bool { return l.order == row.order }
+		if row.posted && !slices.ContainsFunc(lines, inOrder) {
+			return false // a file removes no posted record
+		}
 		return row.till == till && !row.at.Before(from) && !exported[serial]
 	})
 }
@@ -362,9 +366,8 @@ func (m *shopModel) deleteImport() {
 	})
 	// A posted line is loose again once no file has it.
 	for _, row := range m.rows {
-		at := slices.IndexFunc(list, func(i Import) bool { return i.File == "http" })
-		row.posted = at >= 0 && !slices.ContainsFunc(row.imports, func(id string) bool {
-			return id != list[at].ID
+		row.posted = !slices.ContainsFunc(list, func(i Import) bool {
+			return !strings.HasPrefix(i.File, "http") && slices.Contains(row.imports, i.ID)
 		})
 	}
 }

@@ -82,8 +82,8 @@ func (s *pass) findPartners(r *record, loaded loadedRows) []int {
 	if s.src.batch && kind == records.Order {
 		kind = records.Day // a post adds a line to an order, unless an export has had the same one
 	}
-	if s.topLevel() == undatedOrder && s.exports == records.Rows && !s.layout.HasItem() {
-		kind = min(kind, records.Day) // nothing says which line of its group a single row changes
+	if kind == records.Order && s.exports == records.Rows && !s.layout.HasItem() {
+		kind = records.Day // a further line may resemble the others of its order
 	}
 	if kind == records.Key {
 		r.stored = s.rowsOfKey(r, loaded)
