@@ -26,15 +26,22 @@ func TestTimersFireAtOnce(t *testing.T) {
 	}
 }
 
-// Two goroutines write one variable after their timers fire. The detector must report it.
+// Two goroutines write the same variables after their timers fire. The detector must report it.
+// Both pass a barrier first, because a timer that fires after the other goroutine has ended orders
+// the writes. There are many variables, because the detector can miss two simultaneous writes.
 func TestPlantedRace(t *testing.T) {
 	synctest.Test(t, func(*testing.T) {
-		var group sync.WaitGroup
-		shared := 0
+		var group, awake sync.WaitGroup
+		shared := make([]int, 1000)
+		awake.Add(2)
 		for range 2 {
 			group.Go(func() {
 				<-time.After(time.Second)
-				shared++
+				awake.Done()
+				awake.Wait()
+				for i := range shared {
+					shared[i]++
+				}
 			})
 		}
 		group.Wait()
