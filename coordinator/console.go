@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/coordinator/web"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -103,21 +104,21 @@ func (c consoleSource) Cluster(ctx context.Context) (web.Cluster, error) {
 // the job, with the reason for each. The information is the same as in GetJob.
 func (c consoleSource) Waiting(
 	ctx context.Context, job string,
-) (reason string, leftOut map[string]string) {
+) (reason *reasons.Reason, leftOut map[string]*reasons.Reason) {
 	s := c.replica.State()
 	j, ok := s.Jobs[job]
 	if !ok {
-		return "", nil
+		return nil, nil
 	}
 	now := c.statuses(ctx, s, j)[0]
-	if reason = reasonpb.Of(now).String(); reason == j.Why().String() {
+	if reason = reasonpb.Of(now); reason.String() == j.Why().String() {
 		// The console page already shows the reason that is stored with the job, so do not repeat
 		// it.
-		reason = ""
+		reason = nil
 	}
-	leftOut = map[string]string{}
+	leftOut = map[string]*reasons.Reason{}
 	for _, n := range now.LeftOut {
-		leftOut[n.Node] = reasonpb.Of(n).String()
+		leftOut[n.Node] = reasonpb.Of(n)
 	}
 	return reason, leftOut
 }

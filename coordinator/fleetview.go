@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
@@ -97,8 +98,8 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 		VerifiedOnly: lastReported.GetVerifiedOnly(), Unreported: !known}
 	switch lost := lostRecall(s, model, lastReported); {
 	case lost > 0:
-		u.State, u.Reason = rollout.Blocked, fmt.Sprintf("the recall of release %d was lost when a "+
-			"backup was restored; run choir model recall %s --version %[1]d again", lost, model)
+		u.State = rollout.Blocked
+		u.Reason, u.Cause = reasonpb.Encode(reasons.New(reasons.RecallLost, lost))
 	case n.Report != nil && !n.Report.Predicts:
 		u.State = rollout.Unused
 	case len(n.Report.GetOnlyModels()) > 0 && !slices.Contains(n.Report.OnlyModels, model):
@@ -205,9 +206,10 @@ func canaryNote(s *state.State, j *state.Job) *reasons.Reason {
 		return nil
 	}
 	if keptRelease(s, r) == 0 {
-		return reasons.Plain(fmt.Sprintf("release %d is a canary: the other nodes have no release "+
-			"until an operator runs choir model promote %s --force", r.Version, r.Model))
+		return reasons.Advise(fmt.Sprintf("release %d is a canary: the other nodes have no release",
+			r.Version), " until an operator runs ", advice.Choir("model promote MODEL --force", r.Model))
 	}
-	return reasons.Plain(fmt.Sprintf("release %d is a canary: the other nodes keep release %d until "+
-		"an operator runs choir model promote %s", r.Version, r.Canary.After, r.Model))
+	return reasons.Advise(fmt.Sprintf("release %d is a canary: the other nodes keep release %d",
+		r.Version, r.Canary.After), " until an operator runs ",
+		advice.Choir("model promote MODEL", r.Model))
 }

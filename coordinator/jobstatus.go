@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model/task"
@@ -240,7 +241,8 @@ func (c *Coordinator) statuses(
 		spec := j.MustSpec()
 		if len(jobs) == 1 {
 			status.Algorithm, status.LastRound = spec.Algorithm, spec.Rounds
-			status.Notes = slices.Concat(status.Notes, j.Notes(), s.SchemaNotes(j), j.DroppedNotes())
+			status.Notes = slices.Concat(status.Notes, advice.Offer(&status.Offers, j.Notes()...),
+				s.SchemaNotes(j), j.DroppedNotes())
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
 			status.Personalise = spec.Personalise
 		}
@@ -249,14 +251,14 @@ func (c *Coordinator) statuses(
 			all := c.presence.Survey(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
-			status.Notes = append(status.Notes, rounds.WithoutSet(s, j, all, status.LeftOut)...)
-			status.Notes = append(status.Notes, rounds.WhyUnplanned(s, j)...)
+			notes := append(rounds.WithoutSet(s, j, all, status.LeftOut), rounds.WhyUnplanned(s, j)...)
+			status.Notes = append(status.Notes, advice.Offer(&status.Offers, notes...)...)
 			why = reasonpb.Of(status)
 			if rounds.WaitsForNodes(j) {
 				why = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
-			held := cmp.Or(c.rounds.WhyHeldByUpdate(s, j), c.rounds.WhyNoQuorum(ctx, s, j))
-			why = cmp.Or(reasons.Plain(held), c.rounds.WhyAwaitsSets(ctx, s, j), why)
+			held := cmp.Or(c.rounds.WhyHeldByUpdate(s, j), reasons.Plain(c.rounds.WhyNoQuorum(ctx, s, j)))
+			why = cmp.Or(held, c.rounds.WhyAwaitsSets(ctx, s, j), why)
 		}
 		why = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), why)
 		status.Reason, status.Cause = reasonpb.Encode(why)

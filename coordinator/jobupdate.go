@@ -8,6 +8,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -96,7 +97,7 @@ func (c *Coordinator) update(
 	// are neither private nor masked. Coordinators could subtract such a job's results from another
 	// job's masked sums, and so expose a node's values.
 	if !jobspec.Declare(cmd.Spec).Guarded() {
-		reply.Warnings = rounds.PlainJobWarnings(s, j)
+		reply.Warnings = advice.Offer(&reply.Offers, rounds.PlainJobWarnings(s, j)...)
 	}
 	return reply, nil
 }

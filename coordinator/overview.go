@@ -55,7 +55,7 @@ func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Repor
 func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 	facts := monitor.Facts{State: s, Started: c.started, Assessments: c.assessments,
 		WhyWaits: func(j *state.Job) string {
-			return reasonpb.Of(c.statuses(ctx, s, j)[0]).String()
+			return reasonpb.Of(c.statuses(ctx, s, j)[0]).Cause()
 		}}
 	var wg sync.WaitGroup
 	wg.Go(func() { facts.Replicas = c.replicaStatuses(ctx, s) })

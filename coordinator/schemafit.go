@@ -5,6 +5,7 @@ import (
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/schemafit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -25,17 +26,18 @@ func (c *Coordinator) addSchemaFit(
 		return
 	}
 	misfit.Baskets, misfit.Proposed = j.Declared().Family.Baskets, proposed && refusal == ""
-	table := "TABLE"
+	var table string
 	if reads, err := state.Reads(spec); err == nil {
 		table = reads.Table
 	}
-	out.Notes = append(out.Notes, misfit.Lines(j.Name, table, spec.EveryMs > 0 && !j.Ended(),
-		j.Declared().Family.Has(capability.Trainer))...)
+	notes := misfit.Lines(j.Name, table, spec.EveryMs > 0 && !j.Ended(),
+		j.Declared().Family.Has(capability.Trainer))
+	out.Notes = append(out.Notes, advice.Offer(&out.Offers, notes...)...)
 }
 
 // Fit returns notes on how the nodes' data deviates from a job's schema and statistics.
-func (c consoleSource) Fit(ctx context.Context, s *state.State, j *state.Job) []string {
+func (c consoleSource) Fit(ctx context.Context, s *state.State, j *state.Job) []advice.Text {
 	out := &choirv1.JobStatus{}
 	c.addSchemaFit(ctx, s, j, out)
-	return out.Notes
+	return advice.Restore(out.Offers, out.Notes...)
 }

@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -84,7 +85,7 @@ func (c operatorsService) ControlJob(
 	early := req.Action == state.ActionContinue && was.Shown() == state.JobResting
 	reply := &choirv1.ControlJobReply{Rounds: j.MustSpec().Rounds, Early: early}
 	if req.Action == state.ActionContinue || req.Action == state.ActionResume {
-		reply.Warnings = rounds.PlainJobWarnings(before, was)
+		reply.Warnings = advice.Offer(&reply.Offers, rounds.PlainJobWarnings(before, was)...)
 	}
 	return reply, nil
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -90,8 +91,10 @@ func (c *Coordinator) submit(
 	}
 	s := c.replica.State()
 	j := s.Jobs[req.Spec.Name]
+	var offers []byte
+	warnings := advice.Offer(&offers, rounds.PrivacyWarnings(s, j)...)
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name,
-		Warnings: append(rounds.PrivacyWarnings(s, j), rounds.FleetWarnings(s, j)...)}, nil
+		Warnings: append(warnings, rounds.FleetWarnings(s, j)...), Offers: offers}, nil
 }
 
 // checkJob validates a job, stores its public datasets and returns the memory that the job needs.

@@ -6,6 +6,7 @@ import (
 
 	choirv1 "choir.example/proto/choir/v1"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/schemafit"
 )
 
@@ -24,13 +25,13 @@ func TestLines(t *testing.T) {
 	if one != "it excludes 3 rows because of sold" {
 		t.Errorf("one column: %s", one)
 	}
-	external := strings.Join(j.Lines("j", "t", true, true), "\n")
+	external := advice.Join(j.Lines("j", "t", true, true), "\n").String()
 	if strings.Contains(external, "job update") || !strings.Contains(external, "a different name") {
 		t.Errorf("an external model: %s", external)
 	}
 	for recurs, cure := range map[bool]string{true: "choir job update j --merge FILE...",
 		false: "a new job with --schema FILE"} {
-		got := strings.Join(j.Lines("j", "t", recurs, false), "\n")
+		got := advice.Join(j.Lines("j", "t", recurs, false), "\n").String()
 		for _, want := range []string{"520 rows because of sold (519 rows), shop (1 row);",
 			"as unknown in offer (3 rows);", cure, "column total of node harbour is an outlier: far",
 			"choir data schema --table t -o json > FILE"} {

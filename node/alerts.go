@@ -22,8 +22,8 @@ type Alert = alerts.Alert
 // privacy policy, which limits only what Node.condition reports.
 func (n *Node) alerts() []Alert {
 	all := append([]Alert{}, alerts.Imports(n.tableConditions(), n.deps.Now())...)
-	if text := n.witness.Fork(); text != "" {
-		all = append(all, Alert{Code: overview.Fork, Text: text})
+	if fork, ok := n.witness.ForkAlert(); ok {
+		all = append(all, fork)
 	}
 	if text := n.damage(); text != "" {
 		all = append(all, Alert{Code: overview.Damage, Text: text})

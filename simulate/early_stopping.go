@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/present/advice"
 	"choir.example/model"
 	"choir.example/model/task"
 
@@ -240,7 +241,7 @@ func (t *trial) selectFinalModel(ctx context.Context) (err error) {
 		r.Validated = new(t.toValidation(chosen))
 	}
 	trend, evidence := stopping.TrendOf(t.task(), t.stop.Pools(v.Curve))
-	if note := trend.Note(evidence, "increase rounds"); note != "" &&
+	if note := trend.Note(evidence, advice.New("increase rounds")).String(); note != "" &&
 		(trend != stopping.Improving || r.Rounds == t.rounds) {
 		r.Notes = append(r.Notes, note)
 	}

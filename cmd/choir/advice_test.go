@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -30,33 +32,58 @@ import (
 var (
 	commandInPage     = regexp.MustCompile(`<code class="command">choir (.*?)</code>`)
 	placeholderInPage = regexp.MustCompile(`<var>.*?</var>`)
+	tagInPage         = regexp.MustCompile(`<[^>]*>`)
 	slotInPage        = regexp.MustCompile(`<span data-runner.*?</span>`)
 	shellWord         = regexp.MustCompile(`"[^"]*"|\S+`)
 	patternInTemplate = regexp.MustCompile(`[{(]choir "([^"]*)"`)
 	commandInProse    = regexp.MustCompile(
-		`\bchoir ($|(audit|cluster|credential|data|job|join|model|node|privacy|token)\b)`)
+		`\bchoir ($|(audit|cluster|credential|data|job|join|model|node|privacy|status|token)\b)`)
 )
 
-// adviceSources matches the files that word alerts and pages. Their prose must name no command.
-var adviceSources = regexp.MustCompile(`/(monitor|alerts|overview|oversight|restores)/[^/]*\.go$|` +
-	`/web/files/|/nodecmd/report\.html$|/livemetrics/alerts\.go$|/rounds/membership\.go$`)
+// adviceSources matches the files that word alerts, statuses and pages. Their prose must name no
+// command.
+var adviceSources = regexp.MustCompile(
+	`/(monitor|alerts|overview|oversight|restores|rollout|schemafit|web)/[^/]*\.go$|/web/files/|` +
+		`/nodecmd/(report\.html|schemachanges\.go)$|/livemetrics/alerts\.go$|` +
+		`/reasons/(texts|advice)\.go$|` +
+		`/coordinator/(fleetview|jobstatus)\.go$|/view/budget\.go$|/statuscmd/screen\.go$|` +
+		`/rounds/(membership|recurring|privacywarnings|query|waitreason|\w*status)\.go$`)
 
-// Every command that an alert, a page or a report can offer has a constant pattern. Each one is
-// rendered for every kind of reader, and parsed as if it had been copied from the page.
+// Every command on a page or in an alert is advice data, and parses as it is copied by any reader.
 func TestAdviceParses(t *testing.T) {
-	patterns := advicePatterns(t)
-	for _, known := range []string{"job approve JOB", "data show --owner ID", "audit report"} {
-		if patterns[known] == "" {
-			t.Errorf("the search did not find %q", known)
+	pages := consolePages(t, alertExamples(t))
+	render := advice.Funcs()["choir"].(func(string, ...any) template.HTML)
+	// The patterns in the source cover the advice that the examples do not reach.
+	for pattern, file := range advicePatterns(t) {
+		pages[file+": "+pattern] = []byte(render(pattern))
+	}
+	pages["node page"] = nodePage(t, alertExamples(t))
+	for name, want := range map[string]string{"/officer": "job approve", "node page": "node erasures",
+		"/jobs/" + longest("nightly"):  "job approve daily",
+		"/nodes/" + longest("shop002"): "node status",
+		"alert restore":                "privacy erase --again", "/report.html": "",
+		filepath.Join("..", "..", "internal", "reasons", "advice.go") + ": job show JOB": "job show",
+	} {
+		if page, ok := pages[name]; !ok || want != "" && !bytes.Contains(page, []byte(">choir "+want)) {
+			t.Errorf("%s is missing, or does not offer choir %s", name, want)
 		}
 	}
-	render := advice.Funcs()["choir"].(func(string, ...any) template.HTML)
-	for pattern, file := range patterns {
+	parsed := map[string]bool{}
+	for name, page := range pages {
+		prose := tagInPage.ReplaceAll(commandInPage.ReplaceAll(page, nil), []byte("|"))
+		if found := commandInProse.Find(prose); found != nil {
+			t.Errorf("%s: %q is not advice data", name, found)
+		}
 		for _, reader := range []advice.Context{{}, {Role: "operator", Dir: "my context"},
 			{Role: "officer", Dir: "olga"}, {Dir: "up", Node: "north"}, {Config: "n1.yaml"}} {
-			args := copyCommands(reader.Fill([]byte(render(pattern))))[0]
-			if err := parseOnly(args); err != nil {
-				t.Errorf("%s: choir %q: %v", file, args, err)
+			for _, args := range copyCommands(reader.Fill(page)) {
+				if parsed[fmt.Sprint(args)] {
+					continue
+				}
+				parsed[fmt.Sprint(args)] = true
+				if err := parseOnly(args); err != nil {
+					t.Errorf("%s: choir %q: %v", name, args, err)
+				}
 			}
 		}
 	}
@@ -112,7 +139,7 @@ func TestConsoleCommandsWorkWhenCopied(t *testing.T) {
 	for path, want := range map[string][]string{
 		"/":                    approve,
 		"/officer":             approve,
-		"/jobs/second":         {"job", "pause", "second", "--context", "1"}, // not an officer's command
+		"/jobs/second":         approve,
 		"/releases/purchase/1": {"model", "pull", "purchase", "--version", "1", "--context", "1"},
 	} {
 		all := copyCommands(fetch(host(url) + path))
@@ -128,6 +155,10 @@ func TestConsoleCommandsWorkWhenCopied(t *testing.T) {
 	status, _, _ := choir(t, "status", "--context", s.contextOf(t, seal.RoleOperator, "otto"))
 	if want := "choir job approve second --context OFFICER_CONTEXT"; !strings.Contains(status, want) {
 		t.Errorf("choir status does not offer %s: %s", want, status)
+	}
+	shown, _, _ := choir(t, "job", "show", "second", "--context", olga)
+	if want := "choir job approve second --context "; !strings.Contains(shown, want) {
+		t.Errorf("choir job show does not offer %s: %s", want, shown)
 	}
 	mustRun(append(approve, "--yes")...)
 }

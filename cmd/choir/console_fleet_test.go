@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
@@ -33,6 +34,7 @@ type troubledFleet struct {
 	records  []audit.Record
 	names    []string
 	overview *choirv1.Overview
+	alerts   []overview.Alert // if set, they replace those of the overview
 }
 
 var fleetTime = time.Date(2026, 3, 2, 8, 0, 0, 0, time.UTC)
@@ -165,7 +167,10 @@ func (f *troubledFleet) summary() overview.Summary {
 	s := overview.Summary{Overview: f.overview}
 	for _, c := range f.overview.Concerns {
 		s.Alerts = append(s.Alerts,
-			overview.Alert{Concern: c, Fix: advice.Choir("model rollback MODEL", c.Model)})
+			overview.Alert{Concern: c, Fix: advice.Choir("model show MODEL", c.Model)})
+	}
+	if f.alerts != nil {
+		s.Alerts = f.alerts
 	}
 	for _, line := range f.overview.BlindSpots {
 		s.Unmonitored = append(s.Unmonitored, advice.New(line))
@@ -173,8 +178,12 @@ func (f *troubledFleet) summary() overview.Summary {
 	return s
 }
 
-func (f *troubledFleet) Waiting(context.Context, string) (string, map[string]string) {
-	return "waits for nodes", map[string]string{f.names[0]: "it has no table " + longest("orders")}
+func (f *troubledFleet) Waiting(
+	context.Context, string,
+) (*reasons.Reason, map[string]*reasons.Reason) {
+	return reasons.New(reasons.AwaitsApproval, "", "daily"), map[string]*reasons.Reason{
+		f.names[0]: reasons.New(reasons.NoTable, longest("orders")),
+		f.names[1]: reasons.New(reasons.TaskFailed)}
 }
 
 func (f *troubledFleet) Nodes(context.Context, *state.State) (all []*choirv1.NodeStatus) {
@@ -182,6 +191,9 @@ func (f *troubledFleet) Nodes(context.Context, *state.State) (all []*choirv1.Nod
 		n := &choirv1.NodeStatus{Name: name, Labels: f.state.Nodes[name].Labels, Present: i != 1,
 			Resting: i == 1, LastContactMs: fleetTime.UnixMilli(), Protocol: 4,
 			Report: &choirv1.NodeReport{Version: longest("4.0.0"), Mended: true}}
+		if i == 2 {
+			n.Report.Damage = "its keys are damaged"
+		}
 		for _, m := range f.overview.Models[:3] {
 			n.Uptake = append(n.Uptake, &choirv1.Uptake{Model: m.Model, Version: m.Release - 1,
 				Due: m.Release, State: rollout.Blocked, Reason: longest("reason")})

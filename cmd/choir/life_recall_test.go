@@ -195,11 +195,11 @@ func TestRestoreUndoesNoRecall(t *testing.T) {
 		l.switchOn(l.shops[1])
 		time.Sleep(5 * time.Minute)
 		l.allServe(0)
-		l.expect(l.choir("model show m"), "run choir model recall m --version 2 again")
+		l.expect(l.choir("model show m"), "the recall of release 2 was lost")
 		l.expect(l.recalled(2, ""), "serves 1000001")
 		time.Sleep(time.Minute)
 		l.allServe(0)
-		l.expect(l.choir("cluster nodes"), "run choir model recall m --version 3 again")
+		l.expect(l.choir("cluster nodes"), "the recall of release 3 was lost")
 		l.refuses("model recall m --version 3 --reason why --yes", "--lost")
 		l.refuses("model recall m --version 1000002 --reason why --yes --lost",
 			"that release was not lost in a restore")

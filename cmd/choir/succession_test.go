@@ -149,7 +149,7 @@ func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
 		m.train(2, "", shops(n1), n1)
 		n2, n3 := m.machine("n2"), m.machine("n3")
 		m.on(n2, true, "is treated as exhausted", "data restore ./early")
-		m.on(n3, true, "choir node retire on n1", "data restore ./early")
+		m.on(n3, true, "choir node retire FILE --successor NAME on n1", "data restore ./early")
 		m.on(n1, true, "has retired", "node retire --successor n2 --yes ./final")
 		m.on(n1, false, "cannot transfer it twice", "node retire --successor n3 --yes ./other")
 		m.train(1, "", shops(n1, n2, n3))

@@ -86,6 +86,7 @@ const (
 	DownloadFailed     Code = "DOWNLOAD_FAILED"
 	ReleaseUnproven    Code = "RELEASE_UNPROVEN"
 	ReleaseRecalled    Code = "RELEASE_RECALLED"
+	RecallLost         Code = "RECALL_LOST"
 	ReleaseUnreadable  Code = "RELEASE_UNREADABLE"
 	ReleaseTooLarge    Code = "RELEASE_TOO_LARGE"
 	ReleaseLacksSchema Code = "RELEASE_LACKS_SCHEMA"

@@ -32,6 +32,15 @@ var frozen = map[Code]string{
 
 	DoesWorse: "it does worse on the node's validation rows than the release in use",
 
+	TaskFailed: "the node could not complete its task; run choir node status on the node " +
+		"for details",
+	TrainerFailed: "the node's trainer failed; see the node's log, or run choir node status on " +
+		"the node",
+	TrainerFailedShared: "the node's trainer failed; see the node's log, or run choir job show as " +
+		"an operator (it shows the trainer's last output if a coordinator received it)",
+	BadPeersFile: "the node's peers file cannot be used; run choir node status on the node " +
+		"for details",
+
 	AwaitsApproval: "waits for an officer's approval%s: choir job approve %s",
 	AwaitsPeriod:   "an update ended its run, and a private job has one run in each period",
 	AwaitsEncoder: "waits for nodes to fetch the encoder and encode their texts: %s are ready, " +

@@ -85,15 +85,7 @@ func (r *Reason) Has(code Code) bool {
 }
 
 // String returns the reason for display, in the current wording.
-func (r *Reason) String() string {
-	switch {
-	case r == nil:
-		return ""
-	case !r.renderable():
-		return r.Text
-	}
-	return r.render(cmp.Or(texts[r.Code], frozen[r.Code]), (*Reason).String)
-}
+func (r *Reason) String() string { return r.Advice().String() }
 
 // Sentence returns the text to store or transmit together with the code. It keeps the wording that
 // replaying the log must reproduce, so it may differ from the text that String shows to users.
@@ -104,7 +96,11 @@ func (r *Reason) Sentence() string {
 	case r.Text != "" || !r.renderable():
 		return r.Text
 	}
-	return r.render(cmp.Or(frozen[r.Code], texts[r.Code]), (*Reason).Sentence)
+	args := make([]any, len(r.Args))
+	for i, arg := range r.Args {
+		args[i] = arg.Sentence()
+	}
+	return fmt.Sprintf(r.format(cmp.Or(frozen[r.Code], texts[r.Code])), args...)
 }
 
 // Err returns an error whose text is the reason's Sentence, and for which errors.Is matches the
@@ -125,7 +121,7 @@ func (r *Reason) Shorten(limit int) *Reason {
 // renderable reports whether this version of choir recognises the code and can render all
 // arguments.
 func (r *Reason) renderable() bool {
-	format := cmp.Or(texts[r.Code], frozen[r.Code])
+	format := cmp.Or(frozen[r.Code], texts[r.Code])
 	known := r.Code == list && len(r.Args) > 0 ||
 		format != "" && strings.Count(format, "%s") == len(r.Args)
 	return known && !slices.ContainsFunc(r.Args, func(arg *Reason) bool {
@@ -133,13 +129,10 @@ func (r *Reason) renderable() bool {
 	})
 }
 
-func (r *Reason) render(format string, text func(*Reason) string) string {
+// format returns the wording of the reason's code, or the format of a list.
+func (r *Reason) format(wording string) string {
 	if r.Code == list {
-		format = "%s" + strings.Repeat("; %s", len(r.Args)-1)
+		return "%s" + strings.Repeat("; %s", len(r.Args)-1)
 	}
-	args := make([]any, len(r.Args))
-	for i, arg := range r.Args {
-		args[i] = text(arg)
-	}
-	return fmt.Sprintf(format, args...)
+	return wording
 }

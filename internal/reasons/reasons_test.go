@@ -10,10 +10,13 @@ import (
 	"go/token"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"choir.example/internal/present/advice"
 )
 
 // declared returns the codes that have a text, keyed by the names of their constants.
@@ -35,7 +38,7 @@ func declared(t *testing.T) map[string]Code {
 	return all
 }
 
-func arity(c Code) int { return strings.Count(cmp.Or(texts[c], frozen[c]), "%s") }
+func arity(c Code) int { return strings.Count(cmp.Or(frozen[c], texts[c]), "%s") }
 
 func sample(c Code) *Reason { return New(c, slices.Repeat([]any{7}, arity(c))...) }
 
@@ -120,7 +123,7 @@ func codeIn(call *ast.CallExpr, codes map[string]Code) (Code, int) {
 }
 
 func TestFrozenSentencesStay(t *testing.T) {
-	const want = "19f7b2413be766fb"
+	const want = "a68cc2813657c1e6"
 	sum := sha256.Sum256(fmt.Append(nil, frozen, prefixes, phrases, RunIsDue, TrialLost))
 	if got := fmt.Sprintf("%x", sum[:8]); got != want {
 		t.Errorf("digest %s, want %s: update it only for a sentence that you have added", got, want)
@@ -167,6 +170,29 @@ func TestRewordingChangesNoSentence(t *testing.T) {
 	for _, c := range parsed {
 		if sentence := sample(c).Sentence(); frozen[c] != "" && !Decode(sentence).Is(c) {
 			t.Errorf("%q is not recognised as %s", sentence, c)
+		}
+	}
+}
+
+// A reason's commands survive nesting, get the reader's flags, and are absent from its cause.
+func TestCommandsAreData(t *testing.T) {
+	stop := Advise("it is stuck", "; run ", advice.Choir("job stop JOB", "j"))
+	r := Join(New(AwaitsNodes, stop), New(AwaitsApproval, "", "j"))
+	want := "waits for nodes: it is stuck; run choir job stop j --context OPERATOR_CONTEXT; " +
+		"waits for an officer's approval: choir job approve j --context olga"
+	if got := r.Advice().In(advice.Context{Role: "officer", Dir: "olga"}); got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	if got := r.Cause(); got != "waits for nodes: it is stuck; waits for an officer's approval" {
+		t.Errorf("the cause is %q", got)
+	}
+	stop.Text = "other words"
+	if got := stop.String(); got != stop.Text {
+		t.Errorf("arguments that differ from the text are shown: %s", got)
+	}
+	for name, c := range declared(t) {
+		if cause := sample(c).Cause(); regexp.MustCompile(`(run|with|:) choir `).MatchString(cause) {
+			t.Errorf("%s has a command in its text: %s", name, cause)
 		}
 	}
 }

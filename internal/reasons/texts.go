@@ -2,24 +2,19 @@ package reasons
 
 // texts holds the current wording of the codes, with %s for each argument. It may change at any
 // time. A code that is not listed here is shown with its frozen sentence from legacy.go. To reword
-// such a code, add an entry here with the same number of arguments. A node's reason should not
-// exceed 200 bytes.
+// such a code, add an entry here with the same arguments; it may omit the last ones. A node's
+// reason should not exceed 200 bytes. Commands belong in Reason.offer, not here.
 var texts = map[Code]string{
-	TaskFailed: "the node could not complete its task; run choir node status on the node " +
-		"for details",
-	Stopped:     "the node was stopped",
-	Resting:     "the node is currently not available for training",
-	DiskFull:    "the node's disk is full",
-	JobTooLarge: "the job does not fit in the node's memory%s",
-	NoTrainer:   "the node has no trainer configured",
-	TrainerFailed: "the node's trainer failed; see the node's log, or run choir node status on " +
-		"the node",
-	TablesOnly:     "the node's trainer may read only the node's tables",
-	MaskingRefused: "%s",
-	// This message does not promise that `choir job show` has the trainer's output. The
-	// coordinators may never have received the output, or may already have discarded it.
-	TrainerFailedShared: "the node's trainer failed; see the node's log, or run choir job show as " +
-		"an operator (it shows the trainer's last output if a coordinator received it)",
+	TaskFailed:          "the node could not complete its task",
+	Stopped:             "the node was stopped",
+	Resting:             "the node is currently not available for training",
+	DiskFull:            "the node's disk is full",
+	JobTooLarge:         "the job does not fit in the node's memory%s",
+	NoTrainer:           "the node has no trainer configured",
+	TrainerFailed:       "the node's trainer failed; see the node's log",
+	TablesOnly:          "the node's trainer may read only the node's tables",
+	MaskingRefused:      "%s",
+	TrainerFailedShared: "the node's trainer failed; see the node's log",
 
 	NoData:          "the node has no data",
 	NoTensors:       "the node has no tensor data",
@@ -44,8 +39,7 @@ var texts = map[Code]string{
 		"private jobs",
 	SpendingUnknown: "the node's rows were restored, and the privacy budget that they have spent " +
 		"is unknown",
-	BadPeersFile: "the node's peers file cannot be used; run choir node status on the node " +
-		"for details",
+	BadPeersFile: "the node's peers file cannot be used",
 
 	TooFewCounted: "%s; a job counts a node's rows only once, so submit a new job after adding rows",
 	EnteredElsewhere: "this job already used the node's rows on another machine, which was lost; " +
@@ -74,10 +68,12 @@ var texts = map[Code]string{
 	RosterUntrusted: "the node does not trust the roster and needs a new token",
 	RosterExpired:   "the roster's certificates are not valid according to the node's clock",
 
-	InstallFailed:      "the node cannot install the release; see the node's log",
-	DownloadFailed:     "the node cannot download the release",
-	ReleaseUnproven:    "no coordinator has sent the node a valid proof of the release",
-	ReleaseRecalled:    "release %s of %s was recalled",
+	InstallFailed:   "the node cannot install the release; see the node's log",
+	DownloadFailed:  "the node cannot download the release",
+	ReleaseUnproven: "no coordinator has sent the node a valid proof of the release",
+	ReleaseRecalled: "release %s of %s was recalled",
+	RecallLost: "the recall of release %s was lost when a backup was restored; " +
+		"recall it again",
 	ReleaseUnreadable:  "the node's version of choir cannot read the release",
 	ReleaseTooLarge:    "the release does not fit in the node's memory: %s",
 	ReleaseLacksSchema: "the release has no schema",
@@ -119,16 +115,17 @@ var texts = map[Code]string{
 	SawFork:        "the node has seen a fork of the audit log",
 	DoesWorse:      "the release is worse than the release in use on the node's validation rows",
 
-	AwaitsPeriod: "a job update ended the run, and a private job runs only once per period",
+	AwaitsApproval: "waits for an officer's approval%s",
+	AwaitsPeriod:   "a job update ended the run, and a private job runs only once per period",
 	AwaitsEncoder: "waits for nodes to download the encoder and encode their texts: " +
 		"%s ready, %s in progress",
 
 	BaselineIsNewer: "release %s of %s was published after this run started, and stays in use",
 	BaselineHalted: "release %s of %s comes from job %s, which an officer halted; " +
 		"replace the release or have the job approved",
-	NeedsStatistics: "the job must train from scratch, but its terms allow no new statistics; " +
-		"request them with choir job update %s FILE --renew-statistics",
-	FixRetrain: "to train from scratch, change a setting with choir job update %s FILE",
+	NeedsStatistics: "the job must train from scratch, but its terms allow no new statistics",
+	FixUpdate:       "change the job",
+	FixRetrain:      "to train from scratch, change a setting",
 
 	NotReleased: "the previous release stays in use: %s",
 	NoMetric:    "the new model's %s could not be computed from the validation rows",

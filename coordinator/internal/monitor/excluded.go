@@ -16,7 +16,9 @@ import (
 // in it. A node's reason for declining may reveal something about its rows. An alert therefore
 // omits the reason if the job is masked or private, or if the node reports no metrics.
 func (a *assessor) checkExcluded(j *state.Job, model string) {
-	o, found := a.Outlooks[j.Name], nodeProblems{}
+	o := a.Outlooks[j.Name]
+	found := nodeProblems{}
+	outdated := nodeProblems{}
 	for _, d := range o.Excluded {
 		i, ok := slices.BinarySearchFunc(a.Nodes, d.Node,
 			func(n Node, name string) int { return strings.Compare(n.Name, name) })
@@ -27,19 +29,20 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 			text: "excluded from "}
 		if speaks := a.Nodes[i].Protocol; speaks > 0 && speaks < j.MustSpec().Protocol {
 			one.reason = ": the job needs a newer version of choir"
-			found.add(a.Nodes[i], one, "upgrade choir on the node")
+			outdated.add(a.Nodes[i], one, "upgrade choir on the node")
 			continue
 		}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
-			one.reason = ": " + reasonpb.Of(d).String()
+			one.reason = ": " + reasonpb.Of(d).Cause()
 		}
 		found.add(a.Nodes[i], one, "run ", advice.Choir("node status"),
 			" on the node to see the cause. If the job needs a new or changed table, run ",
 			advice.Choir("data schema --accept"), " there. If the table has no rows, import some (",
-			advice.Choir("data import FILE"), "). To continue without the node, run ",
-			advice.Choir("cluster revoke NODE"))
+			advice.Choir("data import FILE"), ")")
 	}
+	found.offerRevoking(". To continue without the node, run ")
 	a.addNodeProblems(found)
+	a.addNodeProblems(outdated)
 	if len(o.Exposed) == 0 {
 		return
 	}
@@ -79,8 +82,22 @@ func (a *assessor) checkNeverStarted() {
 		if n.NeverTrained && away && !silent && slices.ContainsFunc(specs, misses) {
 			found.add(n, nodeProblem{kind: overview.Excluded,
 				text: "not running, and has missed every training round since enrolment"},
-				"start the node; to continue without it, run ", advice.Choir("cluster revoke NODE"))
+				"start the node")
 		}
 	}
+	found.offerRevoking("; to continue without it, run ")
 	a.addNodeProblems(found)
+}
+
+// offerRevoking appends prose and the command that revokes a node to each fix. The command names
+// the node if only one has the problem.
+func (t nodeProblems) offerRevoking(prose string) {
+	for problem, all := range t {
+		var node string
+		if len(all.nodes) == 1 {
+			node = all.nodes[0]
+		}
+		all.fix = advice.New(all.fix, prose, advice.Choir("cluster revoke NODE", node))
+		t[problem] = all
+	}
 }

@@ -37,7 +37,7 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 	if j.State == state.JobFailed || j.State == state.JobFinished && spec.EveryMs > 0 {
 		if j.Halted == "" && !a.isSuperseded(j, spec.Model) {
-			add(overview.Job, "has "+j.State+": "+j.Why().String(), fixForEndedJob(j))
+			add(overview.Job, "has "+j.State+": "+j.Why().Cause(), fixForEndedJob(j))
 		}
 		return
 	}
@@ -52,7 +52,8 @@ func (a *assessor) checkJob(j *state.Job) {
 		fix := advice.New("submit a job with the stronger protection under a new name; or undo the ",
 			"change to the job file and run ", advice.Choir("job resume JOB", j.Name))
 		if j.Update != nil {
-			fix = advice.New("the job's update waits ", s.WhyUpdateWaits(j))
+			why, next := s.WhyUpdateWaits(j)
+			fix = advice.New("the job's update waits ", why, "; ", next)
 		}
 		add(overview.Stalled, "is paused because its job file requires stronger privacy protection "+
 			"than the job has", fix)

@@ -20,13 +20,16 @@ type memberships map[string]rounds.Membership
 // otherwise keep other sets than the rest of their table.
 func (a *assessor) checkMembership() *choirv1.RegroupPlan {
 	plan := &choirv1.RegroupPlan{}
+	add := func(j *choirv1.RegroupJob, obstacle advice.Text) {
+		j.Obstacle = advice.Offer(&j.Offers, obstacle)[0]
+		plan.Jobs = append(plan.Jobs, j)
+	}
 	var causes []memberships
 	for _, name := range a.State.ListedJobs() {
 		j := a.State.Jobs[name]
 		if j.Update.AwaitsRegrouping() && !j.Ended() {
-			plan.Jobs = append(plan.Jobs, &choirv1.RegroupJob{Name: name,
-				Reason:   "it is switching to secure aggregation",
-				Obstacle: "confirm that separately with " + advice.Choir("job regroup JOB", name).String()})
+			add(&choirv1.RegroupJob{Name: name, Reason: "it is switching to secure aggregation"},
+				advice.New("confirm that separately with ", advice.Choir("job regroup JOB", name)))
 			continue
 		}
 		m := a.membershipOf(j)
@@ -34,9 +37,8 @@ func (a *assessor) checkMembership() *choirv1.RegroupPlan {
 			continue
 		}
 		cause := memberships{name: m}
-		plan.Jobs = append(plan.Jobs, &choirv1.RegroupJob{Name: name, Joins: m.Joins, Leaves: m.Leaves,
-			Reason: cause.String(), Obstacle: m.Obstacle().String(),
-			CancelsApproval: j.Approved != "", OnlyOffline: m.OnlyOffline()})
+		add(&choirv1.RegroupJob{Name: name, Joins: m.Joins, Leaves: m.Leaves, Reason: cause.String(),
+			CancelsApproval: j.Approved != "", OnlyOffline: m.OnlyOffline()}, m.Obstacle())
 		if j.State != state.JobRunning || j.Stopping {
 			continue
 		}

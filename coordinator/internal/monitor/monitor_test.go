@@ -2,7 +2,9 @@ package monitor
 
 import (
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +19,8 @@ import (
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -303,6 +307,7 @@ func TestOrdinaryLifeRaisesNoAlert(t *testing.T) {
 // Each change raises one alert. In the expected text, * matches anything.
 func TestAlerts(t *testing.T) {
 	root, _ := fixture.Credentials(t)
+	var raised []*choirv1.Concern
 	for want, change := range map[string]func(*world){
 		"critical quality: *AUC has fallen from 0.800 to 0.550*rollback buy --to 1": func(w *world) {
 			degradation(w.Nodes...)
@@ -474,6 +479,28 @@ func TestAlerts(t *testing.T) {
 		"critical coordinator: coordinator c1 * is not responding": func(w *world) {
 			w.Replicas[0].State = overview.Unreachable
 		},
+		"critical late_input: node n0: input fee": func(w *world) {
+			w.Nodes[0].Condition.Models[0].LateInputs = []string{"fee"}
+		},
+		"warning history: node n2": func(w *world) {
+			w.Nodes[2].Condition.Models[0].StaleHistory = true
+		},
+		"warning restore: *n0": func(w *world) {
+			w.State.Ledger.Successions = []audit.Succession{{Node: "n0", From: "old"}}
+			w.State.Orders = w.State.Orders.With(&audit.Order{Number: 1, Action: audit.OrderErase,
+				Nodes: []string{"old"}}, 1, []string{"old"})
+			w.State.Orders[0].Answers = map[string]audit.Answer{"n0": {Outcome: audit.OutcomeInherited}}
+		},
+		"warning blocked: *recall of release 1*→ *model recall buy --version 1": func(w *world) {
+			w.block("", 2*day)
+			u := w.Nodes[0].Uptake[0]
+			u.Reason, u.Cause = reasonpb.Encode(reasons.New(reasons.RecallLost, 1))
+		},
+		"warning excluded: node n2: *its task → *cluster revoke n2": func(w *world) {
+			d := &choirv1.NodeDecline{Node: "n2"}
+			d.Reason, d.Cause = reasonpb.Encode(reasons.New(reasons.TaskFailed))
+			w.Outlooks["daily"] = rounds.Outlook{Excluded: []*choirv1.NodeDecline{d}}
+		},
 		"warning coordinator: coordinator c1: not ready": func(w *world) {
 			w.Replicas[0].Trouble = "not ready"
 		},
@@ -481,9 +508,35 @@ func TestAlerts(t *testing.T) {
 		w := newWorld()
 		w.assess() // cached results must not hide the change
 		change(w)
-		if got := lines(w.assess().Overview.Concerns); len(got) != 1 || !matches(got[0], want) {
+		found := w.assess().Overview.Concerns
+		if got := lines(found); len(got) != 1 || !matches(got[0], want) {
 			t.Errorf("%q, want %q", got, want)
 		}
+		raised = append(raised, found...)
+	}
+	checkExamples(t, raised)
+}
+
+// checkExamples compares alerts with the file that TestAdviceParses in cmd/choir renders.
+func checkExamples(t *testing.T, raised []*choirv1.Concern) {
+	const file = "testdata/alerts.jsonl"
+	var all []string
+	for _, c := range raised {
+		line, err := json.Marshal(map[string]any{"Kind": c.Kind, "Text": c.Text,
+			"Advice": json.RawMessage(c.Fix)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, string(line)+"\n")
+	}
+	want := strings.Join(sortedSet(all), "")
+	if tier.Rewrite() {
+		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(file); string(got) != want {
+		t.Errorf("%s is stale (%v); run this test with CHOIR_TEST_REWRITE=1", file, err)
 	}
 }
 

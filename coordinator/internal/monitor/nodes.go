@@ -180,6 +180,10 @@ func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found 
 		one := nodeProblem{kind: overview.Blocked, model: u.Model,
 			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason)}
 		fix := advice.New("fix the cause; ", nodeStatusHint())
+		if why := reasonpb.Of(u); why.Is(reasons.RecallLost) && len(why.Args) == 1 {
+			fix = advice.New("run ",
+				advice.Choir("model recall MODEL --version VERSION", u.Model, why.Args[0]))
+		}
 		if !notRejectedByAll[u.Model] {
 			found.add(n, one, "check recent changes to the job and to the nodes' rows; run ",
 				advice.Choir("node status"),

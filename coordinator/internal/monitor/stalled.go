@@ -32,13 +32,13 @@ type stall struct {
 func (a *assessor) stallOf(j *state.Job) *stall {
 	o := a.Outlooks[j.Name]
 	switch {
-	case o.Update != "" && j.Update.AwaitsRegrouping():
+	case o.Update != nil && j.Update.AwaitsRegrouping():
 		return &stall{text: "cannot start a round until it has switched to secure aggregation",
 			fix: advice.New("run ", advice.Choir("job regroup JOB", j.Name),
 				", which first explains what regrouping would reveal")}
-	case o.Update != "":
-		return &stall{text: o.Update,
-			fix: advice.New("resolve the issue that blocks the job's update")}
+	case o.Update != nil:
+		_, fix := a.State.WhyUpdateWaits(j)
+		return &stall{text: o.Update.Cause(), fix: fix}
 	case o.Devices != "" && j.Wakes == 0:
 		return &stall{text: o.Devices, fix: fixForDevices(j)}
 	case o.NoSet != "":
@@ -56,16 +56,19 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
 		return nil // The job is not stalled, because a run with its changed settings is about to start.
 	case a.isOnHold(j):
-		_, reason := a.State.Result(j)
-		return &stall{text: "cannot start a run: " + reason,
-			fix: advice.New("fix the cause", thenRun(j))}
+		why := a.State.Why(j)
+		fix := advice.New("fix the cause")
+		if commands := why.Advice().Commands(); commands != nil {
+			fix = advice.New(fix, ", for example with ", advice.Join(commands, " or "))
+		}
+		return &stall{text: "cannot start a run: " + why.Cause(), fix: advice.New(fix, thenRun(j))}
 	case o.Quorum != "" && a.isRunDue(j):
 		return a.unlessStarting(&stall{text: "cannot publish a release: " + o.Quorum, nodes: o.Missing,
 			fix: advice.New("start the missing nodes; the job then retries automatically")})
 	case a.lacksFirstEvaluation(j) != nil:
 		return a.lacksFirstEvaluation(j)
 	case j.Ending.Outcome == state.RunHeld && a.isRunDue(j):
-		return &stall{text: "cannot publish a release: " + j.Why().String(), nodes: o.Missing,
+		return &stall{text: "cannot publish a release: " + j.Why().Cause(), nodes: o.Missing,
 			fix: advice.New("start the missing nodes, or ", addValidationRows,
 				"; the job retries automatically")}
 	case j.Ending.Outcome == state.RunLost && !j.Plan.Trial && a.wasNotEvaluated(j):

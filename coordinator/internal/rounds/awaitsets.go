@@ -2,7 +2,6 @@ package rounds
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"choir.example/internal/coordinator/state"
@@ -30,8 +29,8 @@ func (rs *Rounds) WhyAwaitsSets(ctx context.Context, s *state.State, j *state.Jo
 	if len(missing) == 0 {
 		return nil
 	}
-	return reasons.New(reasons.AwaitsNodes, fmt.Sprintf("a run could release nothing, because the "+
-		"job's fixed sets are missing %s; %s", firstNames(missing), fixForMissing(s, j, missing)))
+	return reasons.New(reasons.AwaitsNodes, reasons.Advise("a run could release nothing, because "+
+		"the job's fixed sets are missing "+firstNames(missing), "; ", fixForMissing(s, j, missing)))
 }
 
 // awaitsEvaluations reports whether a run must pause because too few fixed sets are complete.

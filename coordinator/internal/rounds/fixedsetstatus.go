@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/advice"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -80,9 +81,9 @@ func (u *unmasking) whyUnevaluated(
 }
 
 // fixForMissing returns the advice for a job whose fixed sets lack the given members.
-func fixForMissing(s *state.State, j *state.Job, missing []string) string {
+func fixForMissing(s *state.State, j *state.Job, missing []string) advice.Text {
 	absent := setOf(missing)
-	return membershipOf(s, j, func(node string) bool { return !absent[node] }).Fix().String()
+	return membershipOf(s, j, func(node string) bool { return !absent[node] }).Fix()
 }
 
 // WithoutSet returns notes for a job's status about online nodes that cannot join a fixed set until
@@ -90,31 +91,26 @@ func fixForMissing(s *state.State, j *state.Job, missing []string) string {
 // reasons and need a different fix.
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
-) (notes []string) {
+) (notes []advice.Text) {
 	newcomers, moved, exposed := withoutSet(s, j, all, leftOut)
-	const note = "no fixed set contains %s, so evaluations, statistics, counts and trees do not " +
-		"include their rows; %s"
-	regroup := " " + regroupAll().String()
+	add := func(nodes []string, fix ...any) {
+		if len(nodes) > 0 {
+			notes = append(notes, advice.New("no fixed set contains ", firstNames(nodes),
+				", so evaluations, statistics, counts and trees do not include their rows; ",
+				advice.New(fix...)))
+		}
+	}
+	regroup := regroupAll()
 	if j.Ended() {
-		regroup = " choir job regroup " + j.Name
+		regroup = advice.Choir("job regroup JOB", j.Name)
 	}
-	if len(moved) > 0 {
-		notes = append(notes,
-			fmt.Sprintf(note, firstNames(moved), "these nodes replace former members of a fixed set; to "+
-				"assign them to a set, run"+regroup))
-	}
-	if len(exposed) > 0 {
-		notes = append(notes, fmt.Sprintf(note, firstNames(exposed),
-			fmt.Sprintf("sharing a set with the other nodes is unsafe, because their unmasked reports "+
-				"could be subtracted from the set's sum; add nodes until there are %d nodes that have sent "+
-				"no unmasked reports",
-				j.SmallestSet())))
-	}
-	if len(newcomers) > 0 {
-		fix := fmt.Sprintf("add nodes until there are %d unassigned nodes to form a new set, or see",
-			j.SmallestSet())
-		notes = append(notes, fmt.Sprintf(note, firstNames(newcomers), fix+regroup))
-	}
+	add(moved, "these nodes replace former members of a fixed set; to assign them to a set, run ",
+		regroup)
+	add(exposed, "sharing a set with the other nodes is unsafe, because their unmasked reports ",
+		"could be subtracted from the set's sum; add nodes until there are ", j.SmallestSet(),
+		" nodes that have sent no unmasked reports")
+	add(newcomers, "add nodes until there are ", j.SmallestSet(),
+		" unassigned nodes to form a new set, or see ", regroup)
 	return notes
 }
 

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -194,7 +195,7 @@ func (p *ParsedJob) hasOutgrown(m *model.Model) bool {
 // milliseconds. It returns 0 if there is no pending change, if the change is blocked, or while a
 // run is in progress.
 func (rs *Rounds) updateBegins(s *state.State, j *state.Job) int64 {
-	if j.Update == nil || !j.BetweenRuns() || s.WhyUpdateWaits(j) != "" {
+	if j.Update == nil || !j.BetweenRuns() || s.UpdateWaits(j) {
 		return 0
 	}
 	now := rs.Config.Now().UnixMilli()
@@ -237,20 +238,20 @@ func (rs *Rounds) updateIsDue(s *state.State, j *state.Job) bool {
 func isHeldByUpdate(j *state.Job) bool { return j.Update.Binds() || j.Update.AwaitsRegrouping() }
 
 // WhyHeldByUpdate explains why a pending change to a job's settings prevents the job from opening a
-// round. It returns "" if the job is not blocked in this way.
-func (rs *Rounds) WhyHeldByUpdate(s *state.State, j *state.Job) string {
+// round. It returns nil if the job is not blocked in this way.
+func (rs *Rounds) WhyHeldByUpdate(s *state.State, j *state.Job) *reasons.Reason {
 	if !isHeldByUpdate(j) || !HasWork(j) || j.Active() != nil {
-		return ""
+		return nil
 	}
-	why := s.WhyUpdateWaits(j)
+	why, fix := s.WhyUpdateWaits(j)
 	switch {
 	case why == "":
-		return ""
+		return nil
 	case j.Update.AwaitsRegrouping():
-		return "the job's switch to secure aggregation waits " + why
+		return reasons.Advise("the job's switch to secure aggregation waits "+why, "; ", fix)
 	}
-	return "no new round can start until an approved update that restricts the job terms takes " +
-		"effect; the update waits " + why
+	return reasons.Advise("no new round can start until an approved update that restricts the job "+
+		"terms takes effect; the update waits "+why, "; ", fix)
 }
 
 // DescribeUpdate describes a pending change to a job's settings: what it changes and when it takes
@@ -284,7 +285,10 @@ func (rs *Rounds) DescribeUpdate(
 			How: "nodes may propose new values of " +
 				cmp.Or(strings.Join(j.Update.Shareable, ", "), "no column")})
 	}
-	out.Waits, out.BeginsMs = s.WhyUpdateWaits(j), rs.updateBegins(s, j)
+	if why, fix := s.WhyUpdateWaits(j); why != "" {
+		out.Waits = advice.Offer(&out.Offers, advice.New(why, "; ", fix))[0]
+	}
+	out.BeginsMs = rs.updateBegins(s, j)
 	return out, nil
 }
 

@@ -17,11 +17,11 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 		l.arrive("a b c")
 		s, j := l.resting(review.Window{})
 		j.Update = &state.Update{Spec: j.Spec, Reshapes: true, Narrows: true, Approved: true}
-		if why := l.WhyHeldByUpdate(s, j); why != "" {
+		if why := l.WhyHeldByUpdate(s, j); why != nil {
 			t.Errorf("the update waits for nothing, and the job %s", why)
 		}
 		j.Update.NeedsRegrouping = true
-		why := l.WhyHeldByUpdate(s, j)
+		why := l.WhyHeldByUpdate(s, j).String()
 		if !strings.Contains(why, "waits for a regrouping") {
 			t.Errorf("the reason is %q", why)
 		}
@@ -33,7 +33,7 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 		}
 		j.Update.NeedsRegrouping = false
 		j.Update.Approved = false
-		if why := l.WhyHeldByUpdate(s, j); why != "" {
+		if why := l.WhyHeldByUpdate(s, j); why != nil {
 			t.Errorf("nobody has approved the update, and the job %s", why)
 		}
 	})

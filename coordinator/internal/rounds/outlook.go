@@ -50,7 +50,7 @@ type Outlook struct {
 	Budget string
 	// Update is a message that says why a pending change to the job's settings blocks the next
 	// round. It is empty if nothing is blocked.
-	Update string
+	Update *reasons.Reason
 	// Quorum explains why the job stays idle after too few nodes evaluated its last run. It is
 	// empty in all other cases. See Rounds.WhyNoQuorum.
 	Quorum string

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/secagg"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,26 +18,27 @@ import (
 
 // PrivacyWarnings returns the warnings for a newly submitted job: what its privacy protection does
 // not cover, and what it can reveal in combination with the federation's other jobs. j may be nil.
-func PrivacyWarnings(s *state.State, j *state.Job) []string {
+func PrivacyWarnings(s *state.State, j *state.Job) []advice.Text {
 	if j == nil || j.IsQuery() {
 		return nil
 	}
 	if task.LabelKind(j.MustSpec().Schema) == schemas.Text {
-		return append(protectionWarnings(s, j), job.TextDisclosure)
+		return append(protectionWarnings(s, j), advice.New(job.TextDisclosure))
 	}
 	return protectionWarnings(s, j)
 }
 
-func protectionWarnings(s *state.State, j *state.Job) []string {
+func protectionWarnings(s *state.State, j *state.Job) []advice.Text {
 	switch {
 	case j.Declared().MasksDevices():
-		return maskedDeviceWarnings(s, j)
+		return advice.Prose(maskedDeviceWarnings(s, j)...)
 	case j.Declared().Privacy.Protects():
-		return privateJobWarnings(s, j, j.MustSpec())
+		return append(advice.Prose(privateJobWarnings(s, j, j.MustSpec())...),
+			unprotectedJobWarnings(s, j)...)
 	case j.Declared().Masks.On && j.Copy != "":
-		return append(maskedJobWarnings(s, j), fmt.Sprintf("table %s has mostly the same columns as "+
-			"table %s, so their jobs use the same fixed sets; if it holds other rows on other nodes, run "+
-			"choir job regroup %s", j.Copy, j.Table, j.Name))
+		return append(maskedJobWarnings(s, j), advice.New("table ", j.Copy,
+			" has mostly the same columns as table ", j.Table, ", so their jobs use the same fixed sets; ",
+			"if it holds other rows on other nodes, run ", advice.Choir("job regroup JOB", j.Name)))
 	case j.Declared().Masks.On:
 		return maskedJobWarnings(s, j)
 	}
@@ -63,33 +65,40 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 			"publishes its first one",
 			served.Version, served.Model))
 	}
+	return all
+}
+
+// unprotectedJobWarnings names the running jobs that undermine the private job j.
+func unprotectedJobWarnings(s *state.State, j *state.Job) (all []advice.Text) {
+	spec := j.MustSpec()
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		o := s.Jobs[name]
 		if o.State == state.JobRunning && !o.IsQuery() && !o.Declared().Privacy.Protects() &&
 			(o.MustSpec().Model == spec.Model || o.Table == j.Table && j.Table != "") {
-			all = append(all, fmt.Sprintf("job %s still trains on the same rows or model without "+
-				"differential privacy; to stop it, run choir job stop %[1]s", name))
+			all = append(all, advice.New("job ", name, " still trains on the same rows or model without ",
+				"differential privacy; to stop it, run ", advice.Choir("job stop JOB", name)))
 		}
 	}
 	return all
 }
 
-func maskedJobWarnings(s *state.State, j *state.Job) []string {
+func maskedJobWarnings(s *state.State, j *state.Job) []advice.Text {
 	if why := s.WhySetsUnfit(j); why != "" {
-		return []string{"the job cannot open a round: " + why + "; " + fixForMissing(s, j, nil)}
+		return []advice.Text{
+			advice.New("the job cannot open a round: ", why, "; ", fixForMissing(s, j, nil))}
 	}
 	if why := whyNoSet(s, j, j.MustSpec()); why != "" {
-		return []string{why + "; " + FixForNoSet}
+		return advice.Prose(why + "; " + FixForNoSet)
 	}
 	plain := s.Tables[j.Table].Plain
 	if len(plain) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s have sent unmasked reports about the same rows. Coordinators "+
+	return advice.Prose(fmt.Sprintf("%s have sent unmasked reports about the same rows. Coordinators "+
 		"can subtract such reports, including future ones, from masked sums. This can reveal the label "+
 		"totals, evaluations and statistics of the remaining nodes. The remaining nodes are therefore "+
 		"placed in a fixed set only if there are at least %d of them",
-		firstNames(plain), j.SmallestSet())}
+		firstNames(plain), j.SmallestSet()))
 }
 
 // FixForNoSet is the hint that is shown when the nodes cannot form any fixed set.
@@ -117,7 +126,7 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 // PlainJobWarnings returns a warning if an unmasked job reads a table that masked jobs have also
 // used. Coordinators could subtract this job's unmasked reports from the masked sums. That can
 // reveal the values of a node that has so far sent only masked reports.
-func PlainJobWarnings(s *state.State, j *state.Job) []string {
+func PlainJobWarnings(s *state.State, j *state.Job) []advice.Text {
 	if j.Declared().Guarded() || j.Declared().Devices {
 		return nil
 	}
@@ -128,8 +137,9 @@ func PlainJobWarnings(s *state.State, j *state.Job) []string {
 		return nil
 	}
 	slices.Sort(hidden)
-	return []string{fmt.Sprintf("so far, %s have reported on these rows only with secure "+
-		"aggregation. Coordinators can subtract this job's unmasked reports from the masked sums. This "+
-		"reveals a node's label totals, evaluations and statistics, even if the node declines this "+
-		"job. This cannot be undone; to stop the job, run choir job stop %s", firstNames(hidden), j.Name)}
+	return []advice.Text{advice.New("so far, ", firstNames(hidden), " have reported on these rows ",
+		"only with secure aggregation. Coordinators can subtract this job's unmasked reports from the ",
+		"masked sums. This reveals a node's label totals, evaluations and statistics, even if the node ",
+		"declines this job. This cannot be undone; to stop the job, run ",
+		advice.Choir("job stop JOB", j.Name))}
 }

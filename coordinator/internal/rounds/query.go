@@ -75,8 +75,7 @@ func whyNoReply(
 	all presence.Statuses,
 ) string {
 	if reason, ok := declined[node]; ok {
-		return cmp.Or(reason.String(), "the node declined; run choir node status on its machine "+
-			"to see why")
+		return cmp.Or(reason.String(), "the node declined; its status shows why")
 	}
 	switch one := all[node]; {
 	case exclusionReason(spec, one) != nil:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 
 	"choir.example/internal/coordinator/state"
@@ -61,7 +62,7 @@ func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job
 	if j.Shown() != state.JobResting || rs.updateBegins(s, j) > 0 {
 		return "", nil
 	}
-	if why := cmp.Or(rs.WhyHeldByUpdate(s, j), rs.WhyNoQuorum(ctx, s, j)); why != "" {
+	if why := cmp.Or(rs.WhyHeldByUpdate(s, j).String(), rs.WhyNoQuorum(ctx, s, j)); why != "" {
 		return why, nil
 	}
 	p, err := rs.ParsedJob(j)
@@ -156,28 +157,26 @@ func (rs *Rounds) DescribeRun(
 // WhyUnplanned returns notes for a recurring job's status. The notes explain why the job cannot
 // adapt to concept drift, and how to fix that. The result is nil if there is no problem, or if this
 // kind of job never adapts.
-func WhyUnplanned(s *state.State, j *state.Job) []string {
+func WhyUnplanned(s *state.State, j *state.Job) []advice.Text {
 	spec := j.MustSpec()
 	switch {
 	case j.Ended():
 		return nil
 	case spec.EveryMs > 0 && len(spec.Validation) > 0 && len(spec.Schema) > 0 &&
 		!j.Declared().Privacy.Protects():
-		return []string{"the job is evaluated on its public validation rows rather than by the nodes. " +
-			"As a result, it trains on all rows, keeps its statistics and does not count values that are " +
-			"missing from its schema. To make the job adapt to the newest rows, remove validation from " +
-			"the job file and run choir job update " +
-			j.Name + " FILE"}
+		return []advice.Text{advice.New("the job is evaluated on its public validation rows rather ",
+			"than by the nodes. As a result, it trains on all rows, keeps its statistics and does not ",
+			"count values that are missing from its schema. To make the job adapt to the newest rows, ",
+			"remove validation from the job file and run ", advice.Choir("job update JOB FILE", j.Name))}
 	case !s.RunsByPlan(j):
 		return nil
 	case j.Declared().MasksDevices():
-		return []string{"the job trains on all rows and keeps its statistics, because masked devices " +
-			"do not report concept drift"}
+		return advice.Prose("the job trains on all rows and keeps its statistics, because masked " +
+			"devices do not report concept drift")
 	case !j.MayRenew():
-		return []string{"the job trains on all rows and keeps its initial statistics, because the job " +
-			"terms do not allow new statistics, windows of recent rows or trials; to allow these " +
-			"features, run choir job update " + j.Name +
-			" FILE --renew-statistics"}
+		return []advice.Text{advice.New("the job trains on all rows and keeps its initial statistics, ",
+			"because the job terms do not allow new statistics, windows of recent rows or trials; to ",
+			"allow these features, run ", advice.Choir("job update JOB FILE --renew-statistics", j.Name))}
 	}
 	return nil
 }

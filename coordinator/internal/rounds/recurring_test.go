@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -41,7 +42,7 @@ func TestAMaskedJobNeedsATermForWindowsAndTrials(t *testing.T) {
 			j.Spec, j.Renews = masked, renews
 			_, tries := l.trialOf(s, j, 2)
 			plan := l.scheduledPlan(s, j, 2)
-			notes := strings.Join(WhyUnplanned(s, j), "\n")
+			notes := advice.Join(WhyUnplanned(s, j), "\n").String()
 			if tries != renews || (plan != review.Plan{}) != renews ||
 				strings.Contains(notes, "--renew-statistics") == renews {
 				t.Errorf("with the term %v: trial %v, plan %+v, notes %q", renews, tries, plan, notes)

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
@@ -56,11 +57,12 @@ func (rs *Rounds) Describe(
 	}
 	why := fmt.Sprintf("round %d is waiting in step %s for %s", r.Number, stepName(report.Step),
 		firstNames(report.Missing))
+	reason := reasons.Plain(why)
 	if r.Masks.Step == stepUnmask && !j.Outlasts(r) {
-		why += "; the round's sum must not be computed twice, so either start these nodes or end the " +
-			"job permanently with choir job stop " + j.Name
+		reason = reasons.Advise(why, "; the round's sum must not be computed twice, so either start ",
+			"these nodes or end the job permanently with ", advice.Choir("job stop JOB", j.Name))
 	}
-	out.Reason, out.Cause = reasonpb.Encode(reasons.Plain(why))
+	out.Reason, out.Cause = reasonpb.Encode(reason)
 }
 
 // slowAfter is how long an attempt must have been open before the nodes that it is waiting for

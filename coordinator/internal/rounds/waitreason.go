@@ -207,7 +207,7 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		return nil // the round opens at once, and then waits
 	}
 	if why := s.WhySetsUnfit(j); why != "" {
-		return reasons.Plain("cannot open a round: " + why + "; " + fixForMissing(s, j, nil))
+		return reasons.Advise("cannot open a round: "+why, "; ", fixForMissing(s, j, nil))
 	}
 	if spent != "" {
 		return reasons.New(reasons.AwaitsWindow, spent)

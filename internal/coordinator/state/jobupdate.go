@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/timetable"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/secagg"
@@ -127,7 +128,7 @@ func (j *Job) restsAsPlanned() bool {
 // new interval.
 func (s *State) Owed(j *Job) int64 {
 	owed := cmp.Or(j.Ending.Owed, j.Wakes)
-	if j.Update == nil || !j.restsAsPlanned() || s.WhyUpdateWaits(j) != "" {
+	if j.Update == nil || !j.restsAsPlanned() || s.UpdateWaits(j) {
 		return owed
 	}
 	return max(owed, j.WakesWithUpdate())
@@ -273,39 +274,49 @@ func (s *State) UpdateAwaitsApproval(j *Job) bool {
 // WhyUpdateWaits describes what a job's pending update is waiting for, other than the next run, and
 // what to do about it. The result completes a sentence that starts with "the update waits". It is
 // empty if nothing blocks the update.
-func (s *State) WhyUpdateWaits(j *Job) string {
-	switch why := s.whyUpdateIsBlocked(j); {
+func (s *State) WhyUpdateWaits(j *Job) (why string, fix advice.Text) {
+	resume := advice.Choir("job resume JOB", j.Name)
+	switch why, fix = s.whyUpdateIsBlocked(j); {
 	case why != "" && j.State == JobPaused:
-		return why + "; then run choir job resume " + j.Name
+		return why, advice.New(fix, "; then run ", resume)
 	case why != "":
-		return why
+		return why, fix
 	case j.State == JobPaused:
-		return "until the job is resumed; run choir job resume " + j.Name
+		return "until the job is resumed", advice.New("run ", resume)
 	case j.State != JobRunning || j.Stopping:
-		return "until the job is continued; run choir job continue " + j.Name
+		return "until the job is continued", advice.New("run ", advice.Choir("job continue JOB", j.Name))
 	}
-	return ""
+	return "", nil
+}
+
+// UpdateWaits reports whether a job's pending update waits for more than the next run.
+func (s *State) UpdateWaits(j *Job) bool {
+	why, _ := s.WhyUpdateWaits(j)
+	return why != ""
 }
 
 // whyUpdateIsBlocked is like WhyUpdateWaits, but assumes that the job is running.
-func (s *State) whyUpdateIsBlocked(j *Job) string {
+func (s *State) whyUpdateIsBlocked(j *Job) (why string, fix advice.Text) {
 	smallest := max(secagg.MinGroup, (&Job{Spec: j.Update.Spec}).Declared().Masks.LeastSum())
+	regroup := advice.Choir("job regroup JOB", j.Name)
 	switch {
 	case j.Update.AwaitsRegrouping():
 		return "for a regrouping, because earlier unmasked reports could be subtracted from masked " +
-			"sums; run choir job regroup " + j.Name
+			"sums", advice.New("run ", regroup)
 	case s.UpdateAwaitsApproval(j):
-		return "for an officer's approval, because it exceeds the approved terms; the approved terms " +
-			"stay in force in the meantime; ask an officer to run choir job approve " + j.Name
+		why = "for an officer's approval, because it exceeds the approved terms; the approved terms " +
+			"stay in force in the meantime"
+		return why, advice.New("ask an officer to run ", advice.Choir("job approve JOB", j.Name))
 	case smallest > j.SmallestSet() &&
 		slices.ContainsFunc(j.Fixed, func(set []string) bool { return len(set) < smallest }):
-		return fmt.Sprintf("for fixed sets of at least %d nodes, but the job has smaller ones; between "+
-			"runs, use choir job regroup %s", smallest, j.Name)
+		why = fmt.Sprintf("for fixed sets of at least %d nodes, but the job has smaller ones", smallest)
+		return why, advice.New("between runs, use ", regroup)
 	case j.Update.Binds() && j.Active() == nil && !j.BetweenRuns():
-		return "for the job's first round, which loads the external trainer's initial model; to allow " +
-			"that round, ask an officer to run choir job approve " + j.Name + " --without-update"
+		return "for the job's first round, which loads the external trainer's initial model",
+			advice.New("to allow that round, ask an officer to run ",
+				advice.Choir("job approve JOB --without-update", j.Name))
 	}
-	return ""
+	return "", nil
 }
 
 // BetweenRuns reports whether a job's settings can be replaced now. Normally, the current run must
@@ -375,7 +386,7 @@ func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 // next run.
 func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	u := j.Update
-	if u == nil || c.Term != t.term || t.WhyUpdateWaits(j) != "" || !j.BetweenRuns() ||
+	if u == nil || c.Term != t.term || t.UpdateWaits(j) || !j.BetweenRuns() ||
 		j.Declared().Privacy.Protects() && c.TimeMs < j.Wakes {
 		return fmt.Errorf("apply the update of job %s: %w", j.Name, ErrStale)
 	}

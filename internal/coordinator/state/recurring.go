@@ -215,7 +215,7 @@ func (s *State) restingUntil(j *Job) string {
 	if j.Wakes == 0 || j.State != JobRunning {
 		return ""
 	}
-	if j.Update != nil && s.WhyUpdateWaits(j) == "" {
+	if j.Update != nil && !s.UpdateWaits(j) {
 		return "the next run applies a pending update"
 	}
 	return "next run at " + time.UnixMilli(j.Wakes).UTC().Format("2006-01-02 15:04 MST")

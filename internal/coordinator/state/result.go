@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/eval/stopping"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 )
 
@@ -23,18 +24,18 @@ func (r Release) Withheld() string {
 
 // Notes returns messages that describe how a job's training ended, with advice if it ended too
 // early or went wrong.
-func (j *Job) Notes() (notes []string) {
+func (j *Job) Notes() []advice.Text {
 	spec := j.MustSpec()
 	stops := spec.MinGainPpm > 0
 	switch {
 	case j.IsQuery() || j.State != JobFinished && (j.Wakes == 0 || j.Ending.Interrupted):
 		return nil
 	case j.changedNoWeight():
-		return []string{stopping.UnchangedNote}
+		return advice.Prose(stopping.UnchangedNote)
 	case j.State != JobFinished && !stops:
 		return nil
 	}
-	notes = j.voidNotes()
+	notes := j.voidNotes()
 	labelTask := j.task()
 	curve := j.curve(labelTask)
 	trend, evidence := stopping.TrendOf(labelTask, j.stopRule(spec).Pools(curve))
@@ -42,8 +43,8 @@ func (j *Job) Notes() (notes []string) {
 		trend = stopping.Unmeasured
 	}
 	// Keep this wording. It is part of the JSON output that compat/shop.sh compares.
-	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,
-		max(len(curve)+1, 10))
+	longer := advice.New("train on with ",
+		advice.Choir("job continue JOB --rounds N", j.Name, max(len(curve)+1, 10)))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
 	switch {
 	case early && j.Declared().Devices:
@@ -56,13 +57,14 @@ func (j *Job) Notes() (notes []string) {
 	case early:
 		notes = append(notes, fmt.Sprintf(
 			"training stopped after round %d because too few nodes have budget_rounds left", j.Early))
-		longer = "submit a new job that has a higher budget_rounds and the setting start: " + spec.Model
+		longer = advice.New("submit a new job that has a higher budget_rounds and the setting start: ",
+			spec.Model)
 	}
 	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.hasPlateaued(spec)) ||
 		trend == stopping.Unmeasured && !stops || trend == stopping.Settled {
-		return notes
+		return advice.Prose(notes...)
 	}
-	return append(notes, trend.Note(evidence, longer))
+	return append(advice.Prose(notes...), trend.Note(evidence, longer))
 }
 
 // changedNoWeight reports whether every training round produced the model that it started from.

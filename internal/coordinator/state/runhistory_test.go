@@ -7,13 +7,16 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/coordinator/web"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/runs"
+	"choir.example/internal/reasons"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -140,16 +143,16 @@ type crowded struct {
 
 func (c crowded) State(context.Context) (*state.State, error) { return c.s, nil }
 
-func (crowded) Waiting(context.Context, string) (string, map[string]string) {
-	out := map[string]string{}
+func (crowded) Waiting(context.Context, string) (*reasons.Reason, map[string]*reasons.Reason) {
+	out := map[string]*reasons.Reason{}
 	for i := range 5000 {
-		out[fmt.Sprint("shop-", i)] = fmt.Sprint("the node has only ", i, " rows")
+		out[fmt.Sprint("shop-", i)] = reasons.Plain(fmt.Sprint("the node has only ", i, " rows"))
 	}
-	return "waits for " + strings.Repeat("another-shop, ", 5000), out
+	return reasons.Plain("waits for " + strings.Repeat("another-shop, ", 5000)), out
 }
 
-func (crowded) Fit(context.Context, *state.State, *state.Job) []string {
-	return strings.Split(strings.Repeat("column price of a node is an outlier;", 5000), ";")
+func (crowded) Fit(context.Context, *state.State, *state.Job) []advice.Text {
+	return slices.Repeat(advice.Prose("column price of a node is an outlier"), 5000)
 }
 
 // yearOfRuns returns a job that has run on 365 days.

@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -101,7 +102,7 @@ func TestAJobWithOnlyVoidRoundsReleasesNothing(t *testing.T) {
 	f.void()
 	f.wantNext("none")
 	f.must(f.publish(2))
-	if notes := strings.Join(f.job().Notes(), "; "); !strings.Contains(notes,
+	if notes := fmt.Sprint(f.job().Notes()); !strings.Contains(notes,
 		"void rounds, which produced no model: 2") {
 		t.Errorf("notes %q", notes)
 	}

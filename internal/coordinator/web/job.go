@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"fmt"
 	"html/template"
 	"maps"
@@ -32,19 +31,25 @@ const (
 // jobBody is the data for a job's page.
 type jobBody struct {
 	Name, State, Model string
-	Notice             string // what keeps the job from training or releasing
-	Doing              string // progress of the open round
+	Notice             advice.Text // what keeps the job from training or releasing
+	Doing              string      // progress of the open round
 	Tiles              []theme.Fact
 	Chart              template.HTML
 	Commands           []namedCommand
 	Runs               []runs.Run // newest first
 	Pager              pager
-	LeftOut            []fact // online nodes that the job does not invite, with the reasons
+	LeftOut            []exclusion // online nodes that the job does not invite, with the reasons
 	LeftOutPager       pager
-	Notes              []string // remarks for the user, such as how training ended
+	Notes              []advice.Text // remarks for the user, such as how training ended
 	Terms              []oversight.Line
 	Approved           string // the officer who approved the job
 	Settings           []fact
+}
+
+// exclusion says why a job does not invite a node.
+type exclusion struct {
+	Name   string
+	Reason advice.Text
 }
 
 // requestedJob returns the job that the request's path names.
@@ -91,12 +96,12 @@ func (c *console) addObstacles(r *http.Request, s *state.State, j *state.Job, b 
 	b.Notice = noticeOf(s, j)
 	if source, ok := c.source.(Waiting); ok {
 		reason, out := source.Waiting(r.Context(), j.Name)
-		if reason != s.Why(j).String() {
-			b.Notice = cmp.Or(reason, b.Notice)
+		if reason != nil && reason.String() != s.Why(j).String() {
+			b.Notice = reason.Advice()
 		}
 		b.LeftOutPager = pageBy(r, "excluded", runRows, len(out))
 		for _, node := range pageSlice(b.LeftOutPager, slices.Sorted(maps.Keys(out))) {
-			b.LeftOut = append(b.LeftOut, fact{node, out[node]})
+			b.LeftOut = append(b.LeftOut, exclusion{node, out[node].Advice()})
 		}
 	}
 	if source, ok := c.source.(schemaFitSource); ok {
@@ -104,22 +109,35 @@ func (c *console) addObstacles(r *http.Request, s *state.State, j *state.Job, b 
 	}
 	if more := len(b.Notes) - runRows; more > 0 {
 		b.Notes = append(b.Notes[:runRows],
-			fmt.Sprintf("%s lists %d more", advice.Choir("job show JOB", j.Name), more))
+			advice.New(advice.Choir("job show JOB", j.Name), " lists ", more, " more"))
 	}
-	b.Notice = format.Shorten(b.Notice, maxNote)
+	b.Notice = shorten(b.Notice)
 	for i, note := range b.Notes {
-		b.Notes[i] = format.Shorten(note, maxNote)
+		b.Notes[i] = shorten(note)
 	}
 }
 
+// shorten cuts a text after maxNote characters of prose.
+func shorten(t advice.Text) advice.Text {
+	left := maxNote
+	for i, part := range t {
+		length := len([]rune(part.Prose))
+		if length > left {
+			return advice.New(t[:i], format.Shorten(part.Prose, max(left, 2)))
+		}
+		left -= length
+	}
+	return t
+}
+
 // noticeOf explains a job's state, unless the job only trains or rests as planned.
-func noticeOf(s *state.State, j *state.Job) string {
+func noticeOf(s *state.State, j *state.Job) advice.Text {
 	made, ok := s.Made(j)
 	routine := j.Why() == nil || j.Ending.Outcome == state.RunLost && j.Why().Is(reasons.NotReleased)
 	if !routine || j.Halted != "" || ok && (made.Recalled > 0 || made.Withheld() != "") {
-		return s.Why(j).String()
+		return s.Why(j).Advice()
 	}
-	return ""
+	return nil
 }
 
 // roundProgress describes the open round, or returns "" if there is none.

@@ -5,14 +5,15 @@ import (
 	"strings"
 
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/present/format"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/runs"
 )
 
 // jobRow is one row in the list of jobs.
 type jobRow struct {
 	Name, State, Model string
-	Notice, NextRun    string
+	Notice             advice.Text
+	NextRun            string
 	Release            uint64
 	Latest             runs.Run
 }
@@ -35,8 +36,8 @@ func jobs(r *http.Request, s *state.State) (view, error) {
 			Latest: runs.Of(s.RunStatuses(j, 1))[0]}
 		row.Release, _ = s.Result(j)
 		if notice := noticeOf(s, j); row.Latest.Reason == "" || j.Halted != "" ||
-			!strings.Contains(notice, row.Latest.Reason) {
-			row.Notice = format.Shorten(notice, maxNote)
+			!strings.Contains(notice.String(), row.Latest.Reason) {
+			row.Notice = shorten(notice)
 		}
 		b.Rows = append(b.Rows, row)
 	}

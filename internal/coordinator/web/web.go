@@ -22,9 +22,11 @@ import (
 	"strings"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/theme"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -45,13 +47,13 @@ type Source interface {
 // if the job is not waiting. The second result lists the online nodes that the job does not invite,
 // and maps each name to the reason.
 type Waiting interface {
-	Waiting(ctx context.Context, job string) (reason string, leftOut map[string]string)
+	Waiting(ctx context.Context, job string) (why *reasons.Reason, leftOut map[string]*reasons.Reason)
 }
 
 // schemaFitSource is an optional interface of a Source. Fit returns notes on how the nodes' data
 // deviates from a job's schema and statistics.
 type schemaFitSource interface {
-	Fit(ctx context.Context, s *state.State, j *state.Job) []string
+	Fit(ctx context.Context, s *state.State, j *state.Job) []advice.Text
 }
 
 // Canaries is an optional interface of a Source. Its Canary method returns serving statistics, such

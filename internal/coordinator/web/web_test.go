@@ -15,6 +15,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -235,8 +236,9 @@ func TestWithheldRelease(t *testing.T) {
 // attending is a source that also reports what jobs are waiting for.
 type attending struct{ fixed }
 
-func (attending) Waiting(context.Context, string) (string, map[string]string) {
-	return "waits for nodes", map[string]string{"n4": "the node has no data"}
+func (attending) Waiting(context.Context, string) (*reasons.Reason, map[string]*reasons.Reason) {
+	return reasons.Plain("waits for nodes"),
+		map[string]*reasons.Reason{"n4": reasons.New(reasons.NoData)}
 }
 
 func TestJobPageSaysWhoIsLeftOut(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/present/advice"
 	"choir.example/model/task"
 )
 
@@ -133,7 +134,7 @@ func TestNoteNamesMetricsAndFix(t *testing.T) {
 	}
 	trend, evidence := TrendOf(labelTask, curve)
 	const want = "still improving: AUC went from 0.6875 in round 6 to 0.7500 in round 8; go on"
-	if note := trend.Note(evidence, "go on"); !strings.HasSuffix(note, want) {
+	if note := trend.Note(evidence, advice.New("go on")).String(); !strings.HasSuffix(note, want) {
 		t.Errorf("%q, want %q", note, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/model/task"
 )
@@ -29,17 +30,17 @@ const UnchangedNote = "training changed no weight of the shared model; check loc
 
 // Note describes the trend and how to fix it. It returns "" if the trend is Settled. `evidence` is
 // the text that TrendOf returned, and `longer` is advice on how to train for more rounds.
-func (t Trend) Note(evidence, longer string) string {
+func (t Trend) Note(evidence string, longer advice.Text) advice.Text {
 	switch t {
 	case Improving:
-		return "training ended while the model was still improving: " + evidence + "; " + longer
+		return advice.New("training ended while the model was still improving: ", evidence, "; ", longer)
 	case Diverging:
-		return "training diverged or overfitted: " + evidence + "; " + DivergenceHint
+		return advice.New("training diverged or overfitted: ", evidence, "; ", DivergenceHint)
 	case Unmeasured:
-		return "no round was evaluated, so the best round could not be selected; add validation rows " +
-			"to more nodes"
+		return advice.New("no round was evaluated, so the best round could not be selected; add ",
+			"validation rows to more nodes")
 	}
-	return ""
+	return nil
 }
 
 // minImprovingGain is the threshold for warning that training ended while the model was still

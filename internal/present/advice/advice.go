@@ -4,7 +4,7 @@
 //	fix := advice.New("run ", advice.Choir("job update JOB FILE", "daily"), " again")
 //	fix.String() // run choir job update daily FILE again
 //
-// TestAdviceParses in cmd/choir parses every pattern with the real command line.
+// TestAdviceParses in cmd/choir parses every command with the real command line.
 package advice
 
 import (
@@ -32,6 +32,24 @@ func New(parts ...any) (t Text) {
 		}
 	}
 	return t
+}
+
+// Prose returns a text for each sentence.
+func Prose(sentences ...string) (texts []Text) {
+	for _, sentence := range sentences {
+		texts = append(texts, New(sentence))
+	}
+	return texts
+}
+
+// Commands returns the text's commands without its prose.
+func (t Text) Commands() (all []Text) {
+	for _, part := range t {
+		if part.Command != nil {
+			all = append(all, Text{part})
+		}
+	}
+	return all
 }
 
 // Join concatenates texts with a separator between them.

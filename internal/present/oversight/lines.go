@@ -10,7 +10,6 @@ import (
 
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/trainermetrics"
-	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 )
@@ -80,7 +79,7 @@ func (t *Terms) currentLines() []Line {
 	}
 	if t.Updates > 0 {
 		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; earlier rounds may have had different "+
-			"terms; run %s to see each change", t.Updates, advice.Choir("audit log"))})
+			"terms; the audit log has each change", t.Updates)})
 	}
 	if t.Start != "" {
 		lines = append(lines, Line{"First model", t.Start})

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+
+	"choir.example/internal/present/advice"
 )
 
 // PageStyle is the style sheet of a report with tables and charts. It defines the colours that the
@@ -25,7 +27,7 @@ func MustPage(text string) Page {
 	return Page{template.Must(template.New("page").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(PageStyle + Style) },
 		"draw":  func(d drawing) template.HTML { return template.HTML(d.SVG()) },
-	}).Parse(text))}
+	}).Funcs(advice.Funcs()).Parse(text))}
 }
 
 // Write executes the template with values and writes the result to w.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -110,17 +111,19 @@ func Remarks(n *choirv1.NodeStatus) []string {
 	return out
 }
 
-// Damage describes the damaged files that a node has reported. It returns "" if there are none.
-func Damage(n *choirv1.NodeStatus) string {
+// Damage describes the damaged files that a node has reported. It returns nil if there are none.
+func Damage(n *choirv1.NodeStatus) advice.Text {
 	switch {
 	case n.Revoked:
-		return ""
+		return nil
 	case n.Report.GetDamage() != "":
-		return n.Report.Damage + "; run choir node status on that node to see how to fix it"
+		return advice.New(n.Report.Damage, "; run ", advice.Choir("node status"),
+			" on that node to see how to fix it")
 	case n.Report.GetMended():
-		return "the node has repaired damaged files in the last 30 days; its disk may be failing"
+		return advice.New("the node has repaired damaged files in the last 30 days; its disk may be ",
+			"failing")
 	}
-	return ""
+	return nil
 }
 
 // Groups groups the nodes that have the same release of a model and the same rollout state. The
@@ -156,7 +159,7 @@ type tally struct {
 func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	k := groupKey{u.Version, u.Due, u.VerifiedOnly, u.Unreported, u.State, u.Reason}
 	if !t.reasons[k.reason] && len(t.reasons) > maxReasons {
-		k.reason = "other reasons; run choir cluster nodes to list them"
+		k.reason = "other reasons; see the list of nodes"
 	}
 	t.reasons[k.reason] = true
 	if k.state == Unknown || k.state == Unused {

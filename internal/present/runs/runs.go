@@ -53,7 +53,7 @@ func Of(statuses []*choirv1.RunStatus) (all []Run) {
 			r.FirstRound, r.LastRound = &m.FirstRound, &m.LastRound
 		}
 		if why := withoutOutcome(reasonpb.Of(m)); why != nil {
-			r.Reason, r.code = why.String(), why.Code
+			r.Reason, r.code = why.Cause(), why.Code
 		}
 		switch m.Outcome {
 		case "lost":

@@ -74,18 +74,20 @@ func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 // Lines describes the problems and their fixes for the job's operator. j may be nil. The suggested
 // fix depends on whether the job is recurring (`recurs`) and whether it uses an external trainer
 // (`external`). For example, a job update cannot add inputs to an external model.
-func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) {
+func (j *Job) Lines(name, table string, recurs, external bool) []advice.Text {
 	if j == nil {
 		return nil
 	}
-	learn, widen := "submit a new job", "submit a new job with --schema FILE"
+	var lines []string
+	learn := "submit a new job"
+	widen := advice.New("submit a new job with --schema FILE")
 	if recurs {
 		learn = "the next run trains on the corrected rows"
-		widen = "run " + MergeCommand(name).String()
+		widen = advice.New("run ", MergeCommand(name))
 	}
 	if recurs && external {
-		widen = "stop this job and submit a new job for the same model; give the new job a different " +
-			"name, --schema FILE, and a trainer model that matches the new schema"
+		widen = advice.New("stop this job and submit a new job for the same model; give the new job a ",
+			"different name, --schema FILE, and a trainer model that matches the new schema")
 	}
 	for _, outlier := range j.Odd[:min(len(j.Odd), MaxNamed)] {
 		lines = append(lines, fmt.Sprintf("column %s of node %s is an outlier: %s",
@@ -100,16 +102,17 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 			"use a different unit, such as cents, ask the node owner to convert the values and import the "+
 			"rows again; then "+learn)
 	}
+	all := advice.Prose(lines...)
+	export := advice.New(AwaitProposals(j.Proposed), "run ", ExportCommand(table))
 	if j.Baskets && j.LeftOutRows > 0 {
-		lines = append(lines, fmt.Sprintf("%s; to train on them, %srun %s on such a node, and then %s",
-			DescribeNewItems(j.LeftOutRows), AwaitProposals(j.Proposed), ExportCommand(table), widen))
+		all = append(all, advice.New(DescribeNewItems(j.LeftOutRows), "; to train on them, ", export,
+			" on such a node, and then ", widen))
 	}
 	if left := DescribeExcluded(j.LeftOutRows, j.Columns); left != "" && !j.Baskets {
-		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if the "+
-			"rows are correct, %srun %s on each node that has them, and then %s",
-			left, AwaitProposals(j.Proposed), ExportCommand(table), widen))
+		all = append(all, advice.New("the job's schema does not cover the nodes' rows: ", left,
+			"; if the rows are correct, ", export, " on each node that has them, and then ", widen))
 	}
-	return lines
+	return all
 }
 
 // AwaitProposals returns the advice that precedes a manual merge if values have been proposed.

@@ -22,6 +22,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/alerts"
+	"choir.example/internal/present/advice"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
@@ -135,16 +138,26 @@ func (w *Witness) Records() uint64 {
 // Fork describes the fork that the node has seen and how to recover from it. It returns "" if the
 // node has seen no fork.
 func (w *Witness) Fork() string {
+	if a, ok := w.ForkAlert(); ok {
+		return a.Text + "; " + a.Fix
+	}
+	return ""
+}
+
+// ForkAlert is like Fork, but returns an alert.
+func (w *Witness) ForkAlert() (a alerts.Alert, forked bool) {
 	kept := w.kept.Load()
 	if kept == nil || len(kept.Fork) == 0 {
-		return ""
+		return a, false
 	}
-	return fmt.Sprintf("the audit log has forked: on %s the node saw two signed log heads, of %d "+
-		"and %d records, that belong to different histories. Save both with choir node head, and "+
-		"notify the privacy officer. A restore signed with the root key clears this error; "+
-		"alternatively, stop the node, move %s elsewhere, and start the node again",
+	a.Code = overview.Fork
+	a.Text = fmt.Sprintf("the audit log has forked: on %s the node saw two signed log heads, of %d "+
+		"and %d records, that belong to different histories",
 		time.UnixMilli(kept.Fork[1].TimeMS).UTC().Format(time.DateOnly),
-		kept.Fork[0].Head.Size, kept.Fork[1].Head.Size, w.file.Paths())
+		kept.Fork[0].Head.Size, kept.Fork[1].Head.Size)
+	return a.WithFix("save both with ", advice.Choir("node head FILE"), ", and notify the privacy ",
+		"officer. A restore signed with the root key clears this error; alternatively, stop the node, ",
+		"move ", w.file.Paths(), " elsewhere, and start the node again"), true
 }
 
 // Admit returns nil if a log head is signed by a majority of the coordinators and is consistent

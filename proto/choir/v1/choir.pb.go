@@ -9593,6 +9593,7 @@ type ControlJobReply struct {
 	// refers to the previous run.
 	Early         bool     `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"`
 	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"` // for resume and continue; see SubmitJobReply.warnings
+	Offers        []byte   `protobuf:"bytes,430,opt,name=offers,proto3" json:"offers,omitempty"`   // the commands in warnings; see internal/present/advice.Offer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9644,6 +9645,13 @@ func (x *ControlJobReply) GetEarly() bool {
 func (x *ControlJobReply) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ControlJobReply) GetOffers() []byte {
+	if x != nil {
+		return x.Offers
 	}
 	return nil
 }
@@ -10304,6 +10312,7 @@ type SubmitJobReply struct {
 	// What the job's privacy protection does not cover, given the federation's other jobs and
 	// releases.
 	Warnings      []string `protobuf:"bytes,81,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Offers        []byte   `protobuf:"bytes,430,opt,name=offers,proto3" json:"offers,omitempty"` // the commands in warnings; see internal/present/advice.Offer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10359,6 +10368,13 @@ func (x *SubmitJobReply) GetWarnings() []string {
 	return nil
 }
 
+func (x *SubmitJobReply) GetOffers() []byte {
+	if x != nil {
+		return x.Offers
+	}
+	return nil
+}
+
 // JobUpdate describes what an update to a recurring job changes, and when it takes effect.
 type JobUpdate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -10371,6 +10387,7 @@ type JobUpdate struct {
 	BeginsMs      int64        `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // Unix time of the first run with the new settings; 0 if not yet known
 	Repeated      bool         `protobuf:"varint,6,opt,name=repeated,proto3" json:"repeated,omitempty"`                 // in SubmitJobReply, true if the request changed nothing but the routine
 	Immediate     []*JobChange `protobuf:"bytes,320,rep,name=immediate,proto3" json:"immediate,omitempty"`              // in SubmitJobReply, the changes to the job's routine
+	Offers        []byte       `protobuf:"bytes,430,opt,name=offers,proto3" json:"offers,omitempty"`                    // the commands in waits; see internal/present/advice.Offer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10450,6 +10467,13 @@ func (x *JobUpdate) GetRepeated() bool {
 func (x *JobUpdate) GetImmediate() []*JobChange {
 	if x != nil {
 		return x.Immediate
+	}
+	return nil
+}
+
+func (x *JobUpdate) GetOffers() []byte {
+	if x != nil {
+		return x.Offers
 	}
 	return nil
 }
@@ -10643,6 +10667,7 @@ type JobStatus struct {
 	Cause           *Reason           `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	// The runs that GetJobRequest.runs selects, oldest first. A list of jobs has the latest run.
 	Runs          []*RunStatus `protobuf:"bytes,300,rep,name=runs,proto3" json:"runs,omitempty"`
+	Offers        []byte       `protobuf:"bytes,430,opt,name=offers,proto3" json:"offers,omitempty"` // the commands in notes; see internal/present/advice.Offer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10988,6 +11013,13 @@ func (x *JobStatus) GetCause() *Reason {
 func (x *JobStatus) GetRuns() []*RunStatus {
 	if x != nil {
 		return x.Runs
+	}
+	return nil
+}
+
+func (x *JobStatus) GetOffers() []byte {
+	if x != nil {
+		return x.Offers
 	}
 	return nil
 }
@@ -20663,6 +20695,7 @@ type RegroupJob struct {
 	Obstacle        string                 `protobuf:"bytes,5,opt,name=obstacle,proto3" json:"obstacle,omitempty"` // what to do first, or instead; empty if the job can be regrouped now
 	CancelsApproval bool                   `protobuf:"varint,6,opt,name=cancels_approval,json=cancelsApproval,proto3" json:"cancels_approval,omitempty"`
 	OnlyOffline     bool                   `protobuf:"varint,7,opt,name=only_offline,json=onlyOffline,proto3" json:"only_offline,omitempty"` // the only obstacle is offline members, without which the job can run
+	Offers          []byte                 `protobuf:"bytes,430,opt,name=offers,proto3" json:"offers,omitempty"`                             // the commands in obstacle; see internal/present/advice.Offer
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -20744,6 +20777,13 @@ func (x *RegroupJob) GetOnlyOffline() bool {
 		return x.OnlyOffline
 	}
 	return false
+}
+
+func (x *RegroupJob) GetOffers() []byte {
+	if x != nil {
+		return x.Offers
+	}
+	return nil
 }
 
 // ModelOverview summarises the newest release of a model, or the model's job if there is no release
@@ -22000,11 +22040,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06rounds\x18\x03 \x01(\x04R\x06rounds\x12\x1f\n" +
 	"\vkeep_models\x18\x04 \x01(\rR\n" +
 	"keepModels\x12%\n" +
-	"\x0efor_protection\x18\x05 \x01(\bR\rforProtection\"[\n" +
+	"\x0efor_protection\x18\x05 \x01(\bR\rforProtection\"t\n" +
 	"\x0fControlJobReply\x12\x16\n" +
 	"\x06rounds\x18\x01 \x01(\x04R\x06rounds\x12\x14\n" +
 	"\x05early\x18\x02 \x01(\bR\x05early\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"&\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x17\n" +
+	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"&\n" +
 	"\x10DeleteJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x10\n" +
 	"\x0eDeleteJobReply\"F\n" +
@@ -22048,11 +22089,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x18\n" +
 	"\adry_run\x18\xd2\x01 \x01(\bR\x06dryRun\x12/\n" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
-	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\"m\n" +
+	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\"\x86\x01\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
-	"\bwarnings\x18Q \x03(\tR\bwarnings\"\xed\x01\n" +
+	"\bwarnings\x18Q \x03(\tR\bwarnings\x12\x17\n" +
+	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"\x86\x02\n" +
 	"\tJobUpdate\x12-\n" +
 	"\achanges\x18\x01 \x03(\v2\x13.choir.v1.JobChangeR\achanges\x12\x12\n" +
 	"\x04anew\x18\x02 \x01(\bR\x04anew\x12\x1a\n" +
@@ -22060,7 +22102,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05waits\x18\x04 \x01(\tR\x05waits\x12\x1b\n" +
 	"\tbegins_ms\x18\x05 \x01(\x03R\bbeginsMs\x12\x1a\n" +
 	"\brepeated\x18\x06 \x01(\bR\brepeated\x122\n" +
-	"\timmediate\x18\xc0\x02 \x03(\v2\x13.choir.v1.JobChangeR\timmediate\"/\n" +
+	"\timmediate\x18\xc0\x02 \x03(\v2\x13.choir.v1.JobChangeR\timmediate\x12\x17\n" +
+	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"/\n" +
 	"\tJobChange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x10\n" +
 	"\x03how\x18\x02 \x01(\tR\x03how\"~\n" +
@@ -22069,7 +22112,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
 	"\achanges\x18\x04 \x01(\bR\achanges\x12\x13\n" +
-	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xee\f\n" +
+	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\x87\r\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -22124,7 +22167,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"totalUsage\x12/\n" +
 	"\bstanding\x18\xbe\x01 \x01(\v2\x12.choir.v1.StandingR\bstanding\x12'\n" +
 	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12(\n" +
-	"\x04runs\x18\xac\x02 \x03(\v2\x13.choir.v1.RunStatusR\x04runs\"\xc2\x04\n" +
+	"\x04runs\x18\xac\x02 \x03(\v2\x13.choir.v1.RunStatusR\x04runs\x12\x17\n" +
+	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"\xc2\x04\n" +
 	"\tRunStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x14\n" +
@@ -22956,7 +23000,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\x129\n" +
 	"\fregroup_plan\x18\xca\x02 \x01(\v2\x15.choir.v1.RegroupPlanR\vregroupPlan\"7\n" +
 	"\vRegroupPlan\x12(\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x14.choir.v1.RegroupJobR\x04jobs\"\xd0\x01\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x14.choir.v1.RegroupJobR\x04jobs\"\xe9\x01\n" +
 	"\n" +
 	"RegroupJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -22965,7 +23009,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bobstacle\x18\x05 \x01(\tR\bobstacle\x12)\n" +
 	"\x10cancels_approval\x18\x06 \x01(\bR\x0fcancelsApproval\x12!\n" +
-	"\fonly_offline\x18\a \x01(\bR\vonlyOffline\"\x8e\x06\n" +
+	"\fonly_offline\x18\a \x01(\bR\vonlyOffline\x12\x17\n" +
+	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"\x8e\x06\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +

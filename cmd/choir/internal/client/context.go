@@ -62,13 +62,9 @@ func (c ContextFlag) Open(t *cli.Terminal) (*Federation, error) {
 	if err := f.LoadCredential(); err != nil {
 		return nil, err
 	}
+	f.Reader = advice.Context{Role: string(f.Role), Dir: c.Context}
 	f.warnAboutExpiry(t, clock.Now())
 	return f, nil
-}
-
-// Reader returns the context of the commands that are printed as advice for f's user.
-func (c ContextFlag) Reader(f *Federation) advice.Context {
-	return advice.Context{Role: string(f.Role), Dir: c.Context}
 }
 
 // ContextFile holds the contents of context.yaml.
@@ -89,9 +85,10 @@ type Federation struct {
 	Role            seal.Role
 	Name            string
 	Credential      *seal.Credential
-	unresponsive    sync.Map    // addresses that have failed to respond during this command
-	floorChecked    atomic.Bool // checkFloor has found no reason to refuse the coordinators
-	Dial            rpc.Dialer  // nil means TCP
+	unresponsive    sync.Map       // addresses that have failed to respond during this command
+	floorChecked    atomic.Bool    // checkFloor has found no reason to refuse the coordinators
+	Reader          advice.Context // completes the commands that are printed as advice
+	Dial            rpc.Dialer     // nil means TCP
 }
 
 const contextHint = "specify a context directory with --context DIR or CHOIR_CONTEXT. If you use " +

@@ -45,7 +45,7 @@ func (s *Submission) Submit(
 				"information about those rows")
 		}
 	}
-	client.PrintWarnings(stderr, reply.Warnings)
+	client.PrintWarnings(stderr, f.Reader.Address(reply.Offers, reply.Warnings...))
 	if note := s.EmbeddingsNote(); note != "" {
 		fmt.Fprintln(stderr, "choir: note:", note)
 	}
@@ -121,7 +121,7 @@ func (s *Submission) SendUpdate(
 	if err != nil {
 		return nil, client.JobError(present.Name, err)
 	}
-	client.PrintWarnings(stderr, reply.Warnings)
+	client.PrintWarnings(stderr, f.Reader.Address(reply.Offers, reply.Warnings...))
 	return reply, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/oversight"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -13,7 +14,7 @@ import (
 
 // PrintBudget prints the privacy budget that a node has spent. It is used after a restore and after
 // `choir node succeed`. It prints nothing for a node that has never participated in a private job.
-func PrintBudget(w io.Writer, s *node.Spent) {
+func PrintBudget(w io.Writer, s *node.Spent, reader advice.Context) {
 	if s == nil {
 		return
 	}
@@ -22,13 +23,13 @@ func PrintBudget(w io.Writer, s *node.Spent) {
 			"still counts\n",
 			oversight.FormatEpsilon(s.Epsilon), s.Delta)
 	}
-	PrintLedgerState(w, s.Standing)
+	PrintLedgerState(w, s.Standing, reader)
 }
 
 // PrintLedgerState prints the restrictions on a node's participation in private jobs, and how to
 // lift them. They arise when the node is restored from a backup or transfers its privacy ledger to
 // a successor.
-func PrintLedgerState(w io.Writer, s *node.Standing) {
+func PrintLedgerState(w io.Writer, s *node.Standing, reader advice.Context) {
 	if s == nil {
 		return
 	}
@@ -58,26 +59,30 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 		if h.Refused != "" {
 			fmt.Fprintf(w, "  rejected: %s\n", h.Refused)
 		}
-		fmt.Fprintf(w, "  %s\n", holdHint(h))
+		fmt.Fprintf(w, "  %s\n", holdHint(h).In(reader))
 	}
 }
 
-func holdHint(h node.Hold) string {
+func holdHint(h node.Hold) advice.Text {
+	trust := advice.Choir("node succeed --trust-log")
+	final := advice.Choir("node succeed --final-ledger FILE")
+	// This command runs on another node, so it must not get the flags that select this one.
+	retire := advice.Choir("node retire FILE --successor NAME").String()
 	switch {
 	case h.Claim != "":
-		return "this restriction ends when the coordinators confirm the succession (choir node " +
-			"succeed); while the node runs, it requests the confirmation every minute"
+		return advice.New("this restriction ends when the coordinators confirm the succession (",
+			advice.Choir("node succeed"), "); while the node runs, it requests the confirmation every ",
+			"minute")
 	case h.From == "":
-		return "fix: find the node that made the backup (NAME), and do one of these: (1) run choir " +
-			"node succeed --trust-log --from NAME here; (2) run choir node retire on NAME, then choir " +
-			"node succeed --final-ledger FILE here"
+		return advice.New("fix: find the node that made the backup (NAME), and do one of these: ",
+			"(1) run ", advice.Choir("node succeed --trust-log --from NAME"), " here; (2) run ", retire,
+			" on NAME, then ", final, " here")
 	case h.Own && h.Lost:
-		return "fix: run choir node succeed --trust-log"
+		return advice.New("fix: run ", trust)
 	case h.Own:
-		return "fix: this node's ledger is older than its backup; run choir node succeed --trust-log"
+		return advice.New("fix: this node's ledger is older than its backup; run ", trust)
 	}
-	return fmt.Sprintf("fix: run choir node retire on %s, then choir node succeed --final-ledger "+
-		"FILE here; if that machine is lost, run choir cluster revoke %[1]s and choir node succeed "+
-		"--trust-log",
-		h.From)
+	return advice.New("fix: run ", retire, " on ", h.From, ", then ", final,
+		" here; if that machine is lost, run ", advice.Choir("cluster revoke NODE", h.From),
+		" and ", trust)
 }

@@ -126,7 +126,7 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 		for _, job := range n.LeftOut {
 			fmt.Fprintf(w, "%s is excluded from job %s: %s\n", n.Name, job.Job, job.Reason)
 		}
-		if damage := rollout.Damage(n.status); damage != "" {
+		if damage := rollout.Damage(n.status); damage != nil {
 			fmt.Fprintf(w, "%s: %s\n", n.Name, damage)
 		}
 		for _, remark := range rollout.Remarks(n.status) {

@@ -98,7 +98,7 @@ func (c *restoreCommand) restore(
 		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not have been restored: %v\n", err)
 	}
 	if !c.JSON() {
-		defer view.PrintBudget(t.Err, spent)
+		defer view.PrintBudget(t.Err, spent, c.Reader())
 		return true, printData(ctx, t, c.OutputFlag, h, c.Table)
 	}
 	if spent != nil {

@@ -45,7 +45,7 @@ func (c jobNameFlags) control(
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
-	client.PrintWarnings(t.Err, reply.Warnings)
+	client.PrintWarnings(t.Err, f.Reader.Address(reply.Offers, reply.Warnings...))
 	if action == state.ActionStop || action == state.ActionPause {
 		// The action has succeeded, so an error here only leaves the general message.
 		s, _ := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})

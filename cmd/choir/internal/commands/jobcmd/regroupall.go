@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
@@ -22,6 +23,9 @@ func (c *regroupCommand) regroupAll(ctx context.Context, t *cli.Terminal) error 
 		return err
 	}
 	plan, err := c.fetchPlan(ctx, f.Monitoring())
+	for _, j := range plan {
+		j.Obstacle = f.Reader.Address(j.Offers, j.Obstacle)[0]
+	}
 	if err != nil {
 		return err
 	}
@@ -33,7 +37,8 @@ func (c *regroupCommand) regroupAll(ctx context.Context, t *cli.Terminal) error 
 			return err
 		}
 		if err := c.regroupJobs(ctx, f.Monitoring(), f.Operators(), ready); err != nil {
-			return usererr.WithHint(err, "run choir job regroup --all again for the remaining jobs")
+			return usererr.WithHint(err,
+				"run "+advice.Choir("job regroup --all").In(f.Reader)+" again for the remaining jobs")
 		}
 		message = overview.Jobs(ready) + " will form new fixed sets of nodes in the next round"
 	} else if len(skipped) > 0 {

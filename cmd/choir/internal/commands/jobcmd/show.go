@@ -83,11 +83,13 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	f.RefreshAddresses(ctx)
 	v := liveJobView(ctx, f, s)
+	v.address(s, f.Reader)
 	if v.Terms, err = termsOf(s); err != nil {
 		return err
 	}
 	if s.Update != nil {
 		v.Update = newUpdateView(s.Update)
+		v.Update.Waits = f.Reader.Address(s.Update.Offers, s.Update.Waits)[0]
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, v)

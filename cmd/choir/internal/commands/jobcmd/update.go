@@ -89,6 +89,7 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	v := newUpdateView(reply.Update)
+	v.Waits = f.Reader.Address(reply.Update.GetOffers(), v.Waits)[0]
 	if c.Schema != "" && v.Pending && !c.DryRun {
 		fmt.Fprintf(t.Err, "choir: later updates also need this schema; set schema: %s in %s\n",
 			c.Schema, c.File)

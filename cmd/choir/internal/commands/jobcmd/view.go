@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/metricfmt"
@@ -157,6 +158,15 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	}
 	v.admitting = d.ChecksIn() && s.State == state.JobRunning && why != nil
 	return v
+}
+
+// address adds the reader's flags to the commands in the view of s.
+func (v *jobView) address(s *choirv1.JobStatus, reader advice.Context) {
+	v.Reason = v.why.Advice().In(reader)
+	v.Notes = reader.Address(s.Offers, s.Notes...)
+	for i, n := range s.LeftOut {
+		v.LeftOut[i].Reason = reasonpb.Of(n).Advice().In(reader)
+	}
 }
 
 // liveJobView is like newJobView, but gives a served release the same headline as choir status.

@@ -79,6 +79,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if v.State != state.JobRunning { // an overview is too expensive for every round
 			v = liveJobView(ctx, f, s)
 		}
+		v.address(s, f.Reader)
 		if c.JSON() {
 			return cli.PrintJSON(t.Out, v)
 		}

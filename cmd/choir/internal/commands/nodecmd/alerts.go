@@ -3,7 +3,6 @@ package nodecmd
 import (
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -21,23 +20,13 @@ func checkAlerts(all []node.Alert) error {
 	return nil
 }
 
-// reader returns the context in which the commands of a node's alerts reach that node.
+// reader returns the context in which the commands of a node's status reach that node.
 func (c *statusCommand) reader(s *node.Status) advice.Context {
-	switch {
-	case c.Node != "":
-		return advice.Context{Dir: absolute(c.Context), Node: s.Name}
-	case c.Config != "":
-		return advice.Context{Config: absolute(c.Config)}
+	reader := c.Reader()
+	if reader.Node != "" {
+		reader.Node = s.Name
 	}
-	return advice.Context{Dir: absolute(c.Context)}
-}
-
-// absolute returns a path that works in any directory, or "" for "".
-func absolute(path string) string {
-	if full, err := filepath.Abs(path); err == nil && path != "" {
-		return full
-	}
-	return path
+	return reader
 }
 
 func printAlerts(out io.Writer, all []node.Alert, reader advice.Context) {

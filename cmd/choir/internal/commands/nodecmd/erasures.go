@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/node"
@@ -101,14 +102,14 @@ func destructionTime(e node.Erasure) string {
 }
 
 // printErasures prints the line about pending erasures in `choir node status`.
-func printErasures(w io.Writer, pending []node.Erasure) {
+func printErasures(w io.Writer, pending []node.Erasure, reader advice.Context) {
 	var texts []string
 	for _, e := range pending {
 		texts = append(texts, fmt.Sprintf("order %d %s", e.Order, destructionTime(e)))
 	}
 	if len(texts) > 0 {
-		fmt.Fprintf(w, "rows are hidden for %s and will be destroyed: %s; run choir node erasures to "+
+		fmt.Fprintf(w, "rows are hidden for %s and will be destroyed: %s; run %s to "+
 			"list or cancel the orders\n", format.Count(len(texts), "erasure order"),
-			oversight.JoinFirst(texts, view.MaxNamedNodes))
+			oversight.JoinFirst(texts, view.MaxNamedNodes), advice.Choir("node erasures").In(reader))
 	}
 }

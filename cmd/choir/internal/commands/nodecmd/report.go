@@ -104,6 +104,11 @@ func (r report) render() ([]byte, error) {
 	return format.ShowBidi(r.reader.Fill(page.Bytes())), err
 }
 
+// RenderReport returns the page of --report for a node without a privacy policy.
+func RenderReport(s *node.Status, reader advice.Context) ([]byte, error) {
+	return report{Status: s, Now: clock.Now(), reader: reader}.render()
+}
+
 func thousands(n int) string { return format.Thousands(fmt.Sprint(n), ",") }
 
 // Facts returns the tiles at the top of the page.

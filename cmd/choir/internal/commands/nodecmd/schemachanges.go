@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/node"
 )
@@ -24,7 +25,7 @@ func addSchemaChanges(ctx context.Context, t *cli.Terminal, file localnode.File,
 	}
 }
 
-func printSchemaChanges(out io.Writer, changes []node.SchemaChange) {
+func printSchemaChanges(out io.Writer, changes []node.SchemaChange, reader advice.Context) {
 	for _, c := range changes {
 		if c.Conflict != "" {
 			fmt.Fprintf(out, "table %s conflicts with job %s: %s\n", format.OneLine(c.Table),
@@ -35,7 +36,7 @@ func printSchemaChanges(out io.Writer, changes []node.SchemaChange) {
 		if c.New {
 			need = "the new table"
 		}
-		fmt.Fprintf(out, "job %s needs %s %s; to review it, run choir data schema --accept\n",
-			format.OneLine(c.Job), need, format.OneLine(c.Table))
+		fmt.Fprintf(out, "job %s needs %s %s; to review it, run %s\n", format.OneLine(c.Job), need,
+			format.OneLine(c.Table), advice.Choir("data schema --accept").In(reader))
 	}
 }

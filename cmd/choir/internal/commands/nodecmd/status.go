@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/weight"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/node"
@@ -122,7 +123,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, e := range s.Encoders {
 		fmt.Fprintln(t.Out, format.OneLine(e.String()))
 	}
-	printSchemaChanges(t.Out, s.SchemaChanges)
+	printSchemaChanges(t.Out, s.SchemaChanges, c.reader(s))
 	for _, f := range s.Fit {
 		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
 	}
@@ -133,13 +134,14 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	printUnlessAlerted(t.Out, s.Alerts, "", s.Fork)
 	view.PrintGuestRetention(t.Out, s.Expiry)
 	view.PrintHiddenRows(t.Out, s.Expiry)
-	printErasures(t.Out, s.Erasures)
+	printErasures(t.Out, s.Erasures, c.reader(s))
 	if s.Erasing {
-		fmt.Fprintln(t.Out, "an erasure has not finished; run choir data erase again to see why")
+		fmt.Fprintf(t.Out, "an erasure has not finished; run %s again to see why\n",
+			advice.Choir("data erase --owner ID").In(c.reader(s)))
 	}
 	if s.Spent != nil {
 		printSpent(t, s.Spent)
-		view.PrintLedgerState(t.Out, s.Spent.Standing)
+		view.PrintLedgerState(t.Out, s.Spent.Standing, c.reader(s))
 	}
 	printMasks(t.Out, s)
 	if s.Trainer != "" {

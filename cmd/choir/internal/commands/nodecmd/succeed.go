@@ -52,7 +52,7 @@ func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			fmt.Fprintln(t.Out, "nothing to take over: no restored rows are waiting for a record of their "+
 				"privacy spending")
 		}
-		view.PrintBudget(t.Out, spent)
+		view.PrintBudget(t.Out, spent, c.Reader())
 		return nil
 	})
 }

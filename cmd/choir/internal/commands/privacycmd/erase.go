@@ -130,7 +130,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"log does not contain the id; run %s to see which nodes have not confirmed",
 		order.Number, format.Count(len(order.Nodes), "node"),
 		oversight.JoinFirst(order.Nodes, view.MaxNamedNodes),
-		advice.Choir("privacy erasures").In(c.Reader(o.Federation)))
+		advice.Choir("privacy erasures").In(o.Federation.Reader))
 }
 
 // warnAboutExactWeights warns that an erasure can reveal information about the erased rows. For

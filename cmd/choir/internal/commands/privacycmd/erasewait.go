@@ -43,7 +43,7 @@ func (c *eraseCommand) awaitConfirmations(
 				o.Number, err),
 				"run choir privacy erasures to list the confirmations")
 		}
-		return c.checkConfirmations(t, c.Reader(f), answers)
+		return c.checkConfirmations(t, f.Reader, answers)
 	}
 }
 

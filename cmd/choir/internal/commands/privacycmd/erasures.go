@@ -91,7 +91,7 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, all)
 	}
 	err = tab.Print(t.Out, "no open erasure orders")
-	reader := c.Reader(f)
+	reader := f.Reader
 	printAdvice(t, reader, listed...)
 	if older > 0 {
 		fmt.Fprintln(t.Err, oversight.DescribeLegacyErasures(older).In(reader))

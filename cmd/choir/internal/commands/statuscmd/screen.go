@@ -34,7 +34,7 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 		if all || len(models) <= maxDescribed {
 			printQuality(&b, models, all)
 		} else {
-			b.WriteString("to see how the models were measured, run choir status --all\n")
+			b.WriteString("to see how the models were measured, add --all\n")
 		}
 	} else {
 		fmt.Fprintf(&b, "%s has no leader\n", o.Cluster)
@@ -88,7 +88,7 @@ func printQuality(w io.Writer, models []*choirv1.ModelOverview, all bool) {
 
 func printMore(w io.Writer, n int, noun string) {
 	if n > 0 {
-		fmt.Fprintf(w, "and %s; run choir status --all\n", format.Count(n, "more "+noun))
+		fmt.Fprintf(w, "and %s; add --all\n", format.Count(n, "more "+noun))
 	}
 }
 

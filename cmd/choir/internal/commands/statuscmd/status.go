@@ -50,7 +50,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if confirmed {
 		f.RefreshAddresses(ctx)
 	}
-	overview.Address(o.Concerns, c.Reader(f))
+	overview.Address(o.Concerns, f.Reader)
 	if c.JSON() {
 		err = cli.PrintJSON(t.Out, newOverviewView(o, confirmed))
 	} else {

@@ -71,7 +71,7 @@ func TestALargeFederationFitsOnAScreen(t *testing.T) {
 	if len(lines) > 36 || lines[0] != "shop has 5000 nodes: 4000 present, 900 resting, 100 away" ||
 		strings.Join(strings.Fields(lines[3]), " ") !=
 			"m29 2 3 days 2 hours ago in 5 hours AUC 0.810 - live 4999 of 5000" ||
-		!strings.Contains(screen.String(), "and 22 more alerts; run choir status --all") {
+		!strings.Contains(screen.String(), "and 22 more alerts; add --all") {
 		t.Error(screen.String())
 	}
 	if strings.Count(all.String(), "fix:") != 30 || strings.Count(all.String(), "4999") != 30 ||
