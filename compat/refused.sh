@@ -53,6 +53,7 @@ stop
 choir=$new
 coordinator 1
 choir=$old coordinator 2
+check "the federation waits for it" soon refused 'upgrade.*coordinators' "$new" job list
 check "the status names it" soon says 'upgrade choir on[a-z :]* c2' "$new" status
 stop_last
 

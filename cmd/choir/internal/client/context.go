@@ -90,7 +90,7 @@ type Federation struct {
 	Name            string
 	Credential      *seal.Credential
 	unresponsive    sync.Map    // addresses that have failed to respond during this command
-	floorChecked    atomic.Bool // checkFloor has found no reason to refuse the coordinators
+	floorChecked    atomic.Bool // the federation is known to have adopted protocol.Floor
 	Dial            rpc.Dialer  // nil means TCP
 }
 

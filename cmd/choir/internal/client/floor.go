@@ -28,39 +28,47 @@ func (f *Federation) checkFloorFor(
 	return f.checkFloor(ctx, conn)
 }
 
-// checkFloor returns an error if older coordinators keep the federation below protocol.Floor.
-// Coordinators of this version pass, because they report themselves that they are not ready. So
-// does a coordinator that cannot state its version, because the command's own call explains why.
+// checkFloor returns an error if older coordinators keep the federation below protocol.Floor. It
+// checks again before every call until a coordinator has stated that the floor is adopted.
 func (f *Federation) checkFloor(ctx context.Context, conn *grpc.ClientConn) error {
 	if f.floorChecked.Load() {
 		return nil
 	}
-	// The policy is the cheapest reply that states the version. Without a leader it takes long.
+	// The policy is the cheapest reply that states the version, but it needs a leader. A coordinator
+	// of this version also withholds it below the floor.
 	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	policy, err := choirv1.NewOfficersClient(conn).GetPolicy(limited, &choirv1.PolicyRequest{})
+	if policy.GetProtocol() >= protocol.Floor {
+		f.floorChecked.Store(true)
+		return nil
+	}
 	switch code := status.Code(err); {
 	case code == codes.Unavailable && errors.As(err, new(*rpc.NoResponseError)):
 		return err
-	case code == codes.Unimplemented, err == nil && policy.Protocol < protocol.Floor:
-		if err := refuseOlderCoordinators(ctx, conn); err != nil {
-			return err
-		}
+	case code == codes.PermissionDenied, code == codes.Unauthenticated:
+		return nil // the command's own call explains the refusal
 	}
-	f.floorChecked.Store(true)
-	return nil
+	return refuseOlderCoordinators(ctx, conn)
 }
 
+// refuseOlderCoordinators names the coordinators that keep the federation below the floor. It
+// returns nil if none does, because the command's own call then explains any failure.
 func refuseOlderCoordinators(ctx context.Context, conn *grpc.ClientConn) error {
 	s, err := choirv1.NewOperatorsClient(conn).GetStatus(ctx,
 		&choirv1.StatusRequest{Unconfirmed: true})
 	if err != nil {
 		return err
 	}
+	// A coordinator at the floor cannot adopt it without all voters, so it must be upgraded too.
+	needed := uint32(protocol.Current)
+	if s.Unconfirmed != "" {
+		needed = protocol.Floor // the adoption may be in the part of the log that is not yet applied
+	}
 	var older []string
 	for _, r := range s.Replicas {
 		responded := r.Applied > 0
-		if responded && r.Protocol < protocol.Current {
+		if responded && r.Protocol < needed {
 			older = append(older, r.Name)
 		}
 	}

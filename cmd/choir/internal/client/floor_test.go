@@ -66,3 +66,48 @@ func TestCommandsRefuseCoordinatorsBelowTheFloor(t *testing.T) {
 		}
 	}
 }
+
+// straddling mocks a coordinator that withholds the policy, reports the status s, and leaves other
+// calls to `rest`.
+func straddling(
+	s *choirv1.StatusReply, rest func(any, grpc.ServerStream) error,
+) func(any, grpc.ServerStream) error {
+	return func(server any, stream grpc.ServerStream) error {
+		switch method, _ := grpc.MethodFromServerStream(stream); method {
+		case choirv1.Officers_GetPolicy_FullMethodName:
+			return status.Error(codes.DeadlineExceeded, "no reply in time")
+		case choirv1.Operators_GetStatus_FullMethodName:
+			return stream.SendMsg(s)
+		}
+		return rest(server, stream)
+	}
+}
+
+func TestAnUnansweredProbeDoesNotPassTheFloor(t *testing.T) {
+	const old = protocol.Floor - 1
+	shop := newTestRoot(t)
+	withSecond := func(version uint32, unconfirmed string) *choirv1.StatusReply {
+		return &choirv1.StatusReply{Protocol: old, Unconfirmed: unconfirmed,
+			Replicas: []*choirv1.ReplicaStatus{{Name: "c2", Applied: 9, Protocol: version}}}
+	}
+	serving := speaking(old, old)
+	unavailable := func(any, grpc.ServerStream) error {
+		return status.Error(codes.Unavailable, "not ready")
+	}
+	for name, c := range map[string]struct {
+		first   func(any, grpc.ServerStream) error
+		refused bool
+	}{
+		"the status names an old one":  {straddling(withSecond(old, ""), serving), true},
+		"the call fails over to it":    {straddling(&choirv1.StatusReply{}, unavailable), true},
+		"the last release is starting": {straddling(withSecond(protocol.Floor, "lags"), serving), false},
+	} {
+		f := shop.Person(t, []string{shop.serveBy(t, nil, c.first), shop.serveBy(t, nil, serving)})
+		_, err := f.Operators().SubmitJob(t.Context(), &choirv1.SubmitJobRequest{})
+		hinted, ok := errors.AsType[*usererr.Hinted](Explain(err))
+		named := ok && strings.HasSuffix(hinted.Hint, "upgrade choir on these coordinators: c2")
+		if named != c.refused || (err != nil) != c.refused {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
