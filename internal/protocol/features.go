@@ -233,4 +233,6 @@ const (
 	// JobKeys stores with each job the keys that its file set, so that an update can tell a removed
 	// key from one that was never set.
 	JobKeys Feature = V7
+	// SurplusFromFloor stops keep_releases from keeping releases for nodes below the floor.
+	SurplusFromFloor Feature = V7
 )

@@ -171,18 +171,27 @@ func TestSurplusSparesWhatIsNeeded(t *testing.T) {
 	d.wantSurplus(3, 1)
 
 	d = withSixReleases(t, "")
-	all := d.before.Releases["m"]
-	for i := 2; i < len(all); i++ { // older nodes are offered release 2
-		all[i].Protocol = 6
-	}
-	d.wantSurplus(4, 3)
-
-	d = withSixReleases(t, "")
 	d.setRoutine("", 3)
 	for _, r := range d.before.Releases["m"][4:] {
 		r.Variants[0].Published, r.Variants[0].Reason = false, "withheld"
 	}
 	d.wantSurplus(1)
+}
+
+func TestSurplusSparesNothingForNodesBelowTheFloor(t *testing.T) {
+	d := withSixReleases(t, "")
+	offerRelease2Below := func(version uint32) {
+		all := d.before.Releases["m"]
+		for i := 2; i < len(all); i++ {
+			all[i].Protocol = version
+		}
+	}
+	offerRelease2Below(6)
+	d.wantSurplus(4, 3) // the rule with which logs of version 6 replay
+	d.adopt(7)
+	d.wantSurplus(4, 3, 2, 1)
+	offerRelease2Below(7)
+	d.wantSurplus(4, 3)
 }
 
 func TestRecallingADeletedReleaseReachesItsCopy(t *testing.T) {

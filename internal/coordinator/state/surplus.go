@@ -38,7 +38,7 @@ func (s *State) Surplus(model string) (versions []uint64) {
 // in a rollback or recall, or that a job starts from or must outperform.
 func (s *State) neededReleases(model string) map[uint64]bool {
 	needed, all := map[uint64]bool{}, s.Releases[model]
-	for speaks := uint32(protocol.Oldest); speaks <= s.Speaks(); speaks++ {
+	for speaks := s.oldestServed(); speaks <= s.Speaks(); speaks++ {
 		for _, inCanary := range []bool{true, false} {
 			offered, ok := s.newest(model, func(r Release) bool {
 				return !r.Deleted && protocol.Of(r.Protocol) <= speaks && (inCanary || !r.IsCanary())
@@ -67,6 +67,15 @@ func (s *State) neededReleases(model string) map[uint64]bool {
 		}
 	}
 	return needed
+}
+
+// oldestServed returns the oldest protocol version of the nodes for which releases are kept. Apply
+// depends on it, so raising protocol.Floor needs a new feature here.
+func (s *State) oldestServed() uint32 {
+	if protocol.SurplusFromFloor.In(s.Speaks()) {
+		return protocol.Floor
+	}
+	return protocol.Oldest
 }
 
 // RollbackTarget returns the release to suggest for a rollback from r. This is the newest earlier
