@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Covers what releases since 9785b198b store about sales: totals with a forecast, a prediction log
-# with open predictions, a workbook's percent cells, and deleted releases.
+# with open predictions, a workbook's percent cells, and releases that a person or keep_releases
+# deleted.
 #
 #   sales.sh make BINARY FIXTURE.tar.gz   writes the fixture
 #   sales.sh open BINARY FIXTURE.tar.gz   prints what failed; exit code 0 if everything opens
@@ -92,6 +93,10 @@ make_fixture() {
   at 1 data import --schema sales.yaml lines.csv
   at 1 data import --schema orders.yaml orders.csv
   at 1 data import --schema offers.yaml offers.xlsx
+  train recent 'schema: orders.yaml' 'architecture: {name: linear}' 'rounds: 1' \
+    'keep_releases: 1' "${small[@]}"
+  trains_on recent 2
+  trains_on recent 3
   train quantity 'schema: sales.yaml' 'architecture: {name: trees}' 'rounds: 4' "${small[@]}"
   train returned 'schema: orders.yaml' 'architecture: {name: linear}' 'rounds: 3' "${small[@]}"
   trains_on returned 2
@@ -101,6 +106,8 @@ make_fixture() {
   soon outputs 3 at 1 predict returned --no-log total=700
   "$choir" predict returned open.csv --config n1.yaml >predicted.csv
   soon live "m['log']['open'] == 200"
+  soon pick "[r for r in j['releases'] if r['model'] == 'recent' and r.get('deleted')]" \
+    operator model list
   date +%s >was/time
   on_federation
   "$choir" audit export run.bundle
@@ -160,6 +167,7 @@ open_fixture() {
     check "release $version stays deleted" refused deleted \
       "$choir" model pull returned --version $version
   done
+  check "the surplus release stays deleted" refused deleted "$choir" model pull recent --version 1
   check "version numbers are not reused" trains_on returned 4
   check "audit log" log_grows
 }
