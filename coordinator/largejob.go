@@ -18,7 +18,7 @@ import (
 const commandHeadroom = 256 + 80
 
 // offloadSchema moves a job's schema into a blob if the job is too large for a Raft log entry. A
-// job that fits is left unchanged, because older nodes cannot read a schema from a blob.
+// job that fits is left unchanged.
 func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob) error {
 	schema := cmd.Spec.Schema
 	entry := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}

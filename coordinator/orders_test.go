@@ -124,9 +124,7 @@ func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
 	})
 }
 
-// Nodes of protocols 1 and 2 do not support orders. Their confirmations stay outstanding, and they
-// get a release that they can read. The other nodes end up with the newest model that they are
-// allowed to have.
+// After a recall, each node is offered the newest model that its protocol version can read.
 func TestRecallMovesOlderNodes(t *testing.T) {
 	const old, now = protocol.Floor, protocol.Current
 	for _, c := range []struct {

@@ -12,7 +12,7 @@ import (
 )
 
 // shareableColumns returns the columns for which the terms of a submitted or updated job allow
-// value proposals. An update without table settings, as from an older client, keeps the columns.
+// value proposals. An update without table settings keeps the columns.
 func shareableColumns(s *state.State, cmd *choirv1.SubmitJob) ([]string, error) {
 	d := jobspec.Declare(cmd.Spec)
 	if cmd.Spec.EveryMs == 0 || len(cmd.Spec.Schema) == 0 || d.Guarded() || d.Devices {

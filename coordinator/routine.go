@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// routineOf validates a request's routine and adds its start times. It returns nil if there is
-// none.
+// routineOf validates a request's routine and adds its start times. A request without one, such as
+// a merge of new values, keeps the job's routine. The result is nil if neither has one.
 func (c *Coordinator) routineOf(req *choirv1.SubmitJobRequest) (*choirv1.JobRoutine, error) {
 	r := req.Routine
-	if j := c.replica.State().Jobs[req.Spec.Name]; r == nil && j != nil { // from an older client
+	if j := c.replica.State().Jobs[req.Spec.Name]; r == nil && j != nil {
 		r = &choirv1.JobRoutine{At: j.Routine.At, KeepReleases: j.Routine.KeepReleases}
 	}
 	if r == nil {

@@ -107,8 +107,7 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	token.Officers = s.OfficerKeys()
 	hash, uses := token.SecretHash(), req.Uses
 	if uses == 1 {
-		// In the Raft log, both 0 and 1 mean a single-use token. Store 0, because older
-		// coordinators can read that form.
+		// The Raft log states a number of uses only for a reusable token.
 		uses = 0
 	}
 	err = c.proposer.Commit(ctx,

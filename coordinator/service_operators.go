@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/blobs"
+	"choir.example/fedavg"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
@@ -86,6 +89,29 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 	return out, nil
 }
 
+// algorithmOf returns a release's architecture and inputs as encoded algorithm settings. It
+// normally reads them from the release's job. If the job was deleted or may have changed since the
+// release, it reads them from the released model.
+func (c *Coordinator) algorithmOf(ctx context.Context, rel *choirv1.Release) ([]byte, error) {
+	j := c.replica.State().Jobs[rel.Job]
+	if j != nil && (j.Updated == nil || rel.Version > j.Updated.Over && rel.From == 0) {
+		s, err := jobspec.Settings(j.MustSpec())
+		if err != nil {
+			return nil, err
+		}
+		return jobspec.Encode(s)
+	}
+	m, err := c.rounds.LoadModel(ctx, state.Digest(rel.Variants[0].Blob))
+	if err != nil {
+		return nil, err
+	}
+	s := &fedavg.Settings{Architecture: m.Network.Architecture()}
+	if m.Schema != nil && m.Schema.Inputs() != schemas.InputsStandard {
+		s.Inputs = m.Schema.Inputs()
+	}
+	return jobspec.Encode(s)
+}
+
 func variantStatuses(rel state.Release) (out []*choirv1.Variant) {
 	for _, v := range rel.Variants {
 		out = append(out, &choirv1.Variant{
@@ -136,9 +162,6 @@ func (c operatorsService) GetStatus(
 	}
 	out.Replicas = c.replicaStatuses(ctx, s)
 	out.Devices, out.DevicesOnline = c.countDevices(ctx, s)
-	if req.OlderNodes {
-		c.addOlderNodes(ctx, req.OlderThan, out)
-	}
 	return out, nil
 }
 

@@ -56,16 +56,27 @@ func (c ordersService) Give(
 	give := &choirv1.GiveOrder{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}
 	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}}
 	if o.Action == audit.OrderRecall {
-		give.Oldest = protocol.Current
-		if len(c.olderNodes(ctx, c.replica.State(), protocol.Current)) > 0 {
-			give.Oldest = protocol.Floor
-		}
+		give.Oldest = c.oldestNodeProtocol(ctx)
 		cmd.Weights = c.unrecordedWeights(ctx, o)
 	}
 	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {
 		return nil, rpcError("order", err)
 	}
 	return &choirv1.GiveOrderReply{}, nil
+}
+
+// oldestNodeProtocol returns the oldest protocol version for which a recall needs a replacement. A
+// node whose version is unknown counts as protocol.Floor.
+func (c ordersService) oldestNodeProtocol(ctx context.Context) uint32 {
+	s := c.replica.State()
+	fleet := c.presence.Fleet(ctx, s)
+	oldest := uint32(protocol.Current)
+	for name, n := range s.Nodes {
+		if !n.Revoked {
+			oldest = min(oldest, fleet[name].Protocol)
+		}
+	}
+	return max(oldest, protocol.Floor)
 }
 
 // unrecordedWeights computes the weight digests of a release that is being recalled, if the audit

@@ -150,8 +150,8 @@ func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) 
 	nodes := c.nodeFacts(ctx, s)
 	if why := monitor.WhyNoCanaryCounts(s, r, nodes); why != "" {
 		// The serving metrics of this canary must not be shown, so keep only the number of nodes.
-		// Some nodes may have reported metrics anyway, because they run an older version or
-		// reported before the restriction applied.
+		// Some nodes may have reported metrics anyway, because they reported before the restriction
+		// applied.
 		rel.Canary.Own = &choirv1.ServingSum{Nodes: rel.Canary.Own.Nodes}
 		rel.Canary.Before = &choirv1.ServingSum{Nodes: rel.Canary.Before.Nodes}
 		rel.Canary.Objection = why + "; use --force to promote it anyway"

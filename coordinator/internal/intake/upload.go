@@ -122,9 +122,7 @@ func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 		case <-tick.C:
 		}
 		now := u.intake.verifiedCount.Load()
-		// Send no notice if the queue has not advanced. Also send none to an older node, which does
-		// not support these notices. Such a node leaves the Envelope field of the header empty.
-		if now == before || len(u.header.Envelope) == 0 {
+		if now == before {
 			continue
 		}
 		before = now

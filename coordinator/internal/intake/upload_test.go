@@ -47,7 +47,7 @@ func TestQueuedUpdateIsToldToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := &Intake{cfg: Config{Progress: presence.New(presence.Config{Now: time.Now})}}
 		stream := &replies{}
-		u := &upload{intake: in, stream: stream, header: &choirv1.UploadHeader{Envelope: []byte("e")}}
+		u := &upload{intake: in, stream: stream, header: &choirv1.UploadHeader{}}
 		full := make(Slots)
 		go func() {
 			for range 3 {

@@ -60,7 +60,7 @@ func (a *assessor) checkMasked(v *modelView) {
 	rerun.Variants = []state.Variant{{Evaluation: e}}
 	standing := a.State.Standing(rerun)
 	v.LiveIsValidation, v.LiveScorecard, standing.Backtest = true, standing.Scorecard, nil
-	// Older nodes and basket recommenders send no scorecard, but the run has a pooled baseline.
+	// Basket recommenders send no scorecard, but the run has a pooled baseline.
 	h := metricfmt.StandingOf(standing).Headline
 	if v.LiveScorecard == nil && h.Baseline != nil && h.Metric == v.Live.Key {
 		v.LiveBaselines = []*choirv1.Figure{{Key: "baseline", Title: h.BaselineName,

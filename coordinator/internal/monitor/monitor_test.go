@@ -132,6 +132,8 @@ func (w *world) guess(weight uint32) {
 		m := n.Condition.Models[0]
 		for i := range m.Values {
 			m.Values[i], m.Weights[i] = .5, weight
+			m.Cards = append(m.Cards, &choirv1.LiveCard{Day: m.Days[i], First: []float32{.5, .5},
+				Second: []float32{.2, .2}})
 		}
 	}
 }

@@ -30,8 +30,7 @@ const (
 	// the node is still polling without a report after that time, its stored report is cleared.
 	firstConditionTimeout = 4 * MaxPoll
 	// maxUnconfirmedAge is how long an active node may go without sending or confirming its health
-	// report. After that, the stored report is ignored. A node stops confirming its report if it
-	// switches to a coordinator that runs an older version of choir.
+	// report. After that, the stored report is ignored.
 	maxUnconfirmedAge = time.Hour
 )
 

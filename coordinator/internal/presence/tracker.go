@@ -213,8 +213,7 @@ func (p *Tracker) NoteTask(poll context.Context, node string, key *choirv1.Round
 	}
 	r := p.recordOf(node)
 	r.working = key.Job
-	// Track the task's progress only if the node sends status reports. Older nodes send neither
-	// reports nor progress.
+	// Track the task's progress only if the node sends status reports.
 	if r.report != nil {
 		r.task.begin(key, p.cfg.Now())
 	}

@@ -23,8 +23,7 @@ func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 
 // underflowPPM checks whether the quantisation grid is too coarse for a sum of updates. If it is,
 // underflowPPM returns the fraction of the sum's coordinates that are zero, in parts per million.
-// Otherwise it returns 0. It reads only the sum, so it also works with secure aggregation and with
-// older nodes.
+// Otherwise it returns 0. It reads only the sum, so it also works with secure aggregation.
 //
 // The grid is too coarse if most coordinates are zero and at least a quarter of the others are
 // tiny. A coordinate is tiny if its magnitude, divided by the nodes' average weight, is at most two

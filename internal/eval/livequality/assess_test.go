@@ -151,7 +151,9 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 	assess := func(value float64, today uint32) Assessment {
 		m := &choirv1.ModelCondition{Metric: "auc"}
 		for day := range uint32(3) {
-			AddPoint(m, 100+day, NewScore("auc", value, 1234, 199))
+			s := NewScore("auc", value, 1234, 199)
+			AddPoint(m, 100+day, s)
+			AddCard(m, s.card(pairs{{value}, {.5}}...).Card, false)
 		}
 		return Assess(&choirv1.Figure{Key: "auc", Title: "AUC"}, false, today,
 			[]NodeReport{{"a", m}, {"old", nil}})

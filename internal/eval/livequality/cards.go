@@ -70,30 +70,25 @@ func cardOn(day uint32, all []*choirv1.LiveCard) *choirv1.LiveCard {
 
 // fleetCards sums the nodes' cards for each of the newest days.
 type fleetCards struct {
-	days                       [liveDays]scorecard.Live
-	offsetRemoved, lacksSecond bool
-	uncovered                  int64 // rows without a card
+	days          [liveDays]scorecard.Live
+	offsetRemoved bool
+	uncovered     int64 // rows without a card
 }
 
 func (f *fleetCards) add(s series, p point, newest uint32) {
-	var card scorecard.Live
 	c := cardOn(p.day, s.report.Cards)
-	switch {
-	case c != nil:
-		var all []scorecard.Pair
-		for i, first := range c.First {
-			additive := NewScore(s.report.Metric, float64(first), 1, 1).Sum
-			all = append(all, scorecard.Pair{additive, float64(c.Second[i])})
-		}
-		card, f.offsetRemoved = p.card(all...), f.offsetRemoved || c.OffsetRemoved
-	case s.report.Metric == "auc": // older nodes send no cards, but this baseline needs none
-		card, f.lacksSecond = p.card(scorecard.Pair{p.Sum / p.Weight}, scorecard.Pair{.5}), true
-	default:
+	if c == nil {
 		f.uncovered += p.Rows
 		return
 	}
+	var all []scorecard.Pair
+	for i, first := range c.First {
+		additive := NewScore(s.report.Metric, float64(first), 1, 1).Sum
+		all = append(all, scorecard.Pair{additive, float64(c.Second[i])})
+	}
+	f.offsetRemoved = f.offsetRemoved || c.OffsetRemoved
 	day := &f.days[liveDays-1-(newest-p.day)]
-	*day = scorecard.SumLive(*day, card)
+	*day = scorecard.SumLive(*day, p.card(all...))
 	// Nodes have the same periods, so these do not add up.
 	day.Folds = max(day.Folds, int64(cmp.Or(c.GetFewPeriods(), scorecard.MinLivePeriods)))
 }
@@ -104,9 +99,6 @@ func (f *fleetCards) message(metric string, rareClasses bool) *choirv1.Scorecard
 		return nil
 	}
 	m.OffsetRemoved = f.offsetRemoved
-	if f.lacksSecond {
-		m.AveragePrecision, m.BaselinePrecision = 0, 0
-	}
 	return m
 }
 

@@ -36,22 +36,22 @@ func TestLiveScorecards(t *testing.T) {
 	oneDay, farWorse := report("rmse", 500, 500, pairs{{1.2, .9}, {1, .8}}), pairs{{100, 5}, {1, .5}}
 	oneDay.Condition.Cards[0].FewPeriods = 1
 	if got := scorecardOf(false, oneDay, report("rmse", 900, 900, pairs{{1}})); got != nil {
-		t.Errorf("one upgraded node speaks for all: %v", got)
+		t.Errorf("the only node with a card speaks for all: %v", got)
 	}
 	rare := report("auc", 9000, 36, pairs{{.9012, .3149}, {.5, .00404}})
 	for want, got := range map[string]*choirv1.Scorecard{
-		// Each node has a baseline of 1, but the sums are √25, √41 and √16. The old node is left out.
+		// Each node has a baseline of 1, but the sums are √25, √41 and √16. The third node has no card.
 		"rmse 3000000 4000000 2 better 0 0": scorecardOf(false,
 			report("rmse", 500, 500, pairs{{9, 2}, {1, 1}, {81, 7}, {16, 3}}),
 			report("rmse", 500, 500, pairs{{9, 2}, {49, 5}, {1, 1}, {16, 3}}),
 			report("rmse", 500, 500, pairs{{100}})),
 		"auc 900000 500000 0 better 310000 4000": scorecardOf(false, rare),
-		"auc 870000 500000 0 better 0 0": scorecardOf(false, rare,
-			report("auc", 1000, 250, pairs{{.6}})),
+		"auc 870000 500000 0 better 310000 4000": scorecardOf(false, rare,
+			report("auc", 1000, 250, pairs{{.6, .31}, {.5, .004}})),
 		"auc 520000 500000 0 not_better 0 0": scorecardOf(false,
-			report("auc", 900, 200, pairs{{.52}})),
+			report("auc", 900, 200, pairs{{.52, 0}, {.5, 0}})),
 		"auc 520000 500000 0 too_few_rows 0 0": scorecardOf(false,
-			report("auc", 900, 9, pairs{{.52}})),
+			report("auc", 900, 9, pairs{{.52, 0}, {.5, 0}})),
 		"loss 200000 400000 0 better 0 0": scorecardOf(true,
 			report("accuracy", 900, 900, pairs{{.9, .2}, {.9, .4}})),
 		"accuracy 900000 900000 0 not_better 0 0": scorecardOf(false,
@@ -116,7 +116,7 @@ func TestLiveVerdictsInASimulation(t *testing.T) {
 				}
 			}
 			labels := task.ForClasses(1)
-			return pairs{{*ScoreOf(labels, new(labels.Measure(out, y))).Value("auc")}}
+			return pairs{{*ScoreOf(labels, new(labels.Measure(out, y))).Value("auc")}, {.5}}
 		}
 	}
 	const trials = 300

@@ -68,7 +68,7 @@ func (v Reviewer) checkOrders(ctx context.Context, r *record) bool {
 		return false
 	}
 	reply, err := v.Orders.AskInherited(ctx)
-	// An older coordinator's empty reply must not settle orders that another one has listed.
+	// A lagging coordinator's empty reply must not settle orders that another one has listed.
 	if err != nil || r.OrdersCheck == ordersChecked && len(reply.Predecessors) == 0 {
 		return false
 	}

@@ -11617,9 +11617,7 @@ func (x *GroupStatus) GetHeaviestLeft() bool {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                 // respond even if no leader confirms that the status is up to date
-	OlderNodes    bool                   `protobuf:"varint,2,opt,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"` // also return StatusReply.older_nodes
-	OlderThan     uint32                 `protobuf:"varint,3,opt,name=older_than,json=olderThan,proto3" json:"older_than,omitempty"`    // older_nodes lists nodes below this protocol version; 0 means the newest
+	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // respond even if no leader confirms that the status is up to date
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11661,20 +11659,6 @@ func (x *StatusRequest) GetUnconfirmed() bool {
 	return false
 }
 
-func (x *StatusRequest) GetOlderNodes() bool {
-	if x != nil {
-		return x.OlderNodes
-	}
-	return false
-}
-
-func (x *StatusRequest) GetOlderThan() uint32 {
-	if x != nil {
-		return x.OlderThan
-	}
-	return 0
-}
-
 type StatusReply struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Cluster  string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -11692,13 +11676,9 @@ type StatusReply struct {
 	Protocol    uint32   `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"` // protocol version that all coordinators have agreed on
 	// Number of entries in this coordinator's log that cannot be applied until a majority of the
 	// coordinators is running.
-	Unread uint64 `protobuf:"varint,12,opt,name=unread,proto3" json:"unread,omitempty"`
-	// Up to 3 nodes, present or not, that are not known to support the protocol version in
-	// StatusRequest.older_than. The older_count field holds their total number.
-	OlderNodes    []string `protobuf:"bytes,13,rep,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"`
-	OlderCount    uint32   `protobuf:"varint,14,opt,name=older_count,json=olderCount,proto3" json:"older_count,omitempty"`
-	Devices       uint32   `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
-	DevicesOnline uint32   `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
+	Unread        uint64 `protobuf:"varint,12,opt,name=unread,proto3" json:"unread,omitempty"`
+	Devices       uint32 `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
+	DevicesOnline uint32 `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11813,20 +11793,6 @@ func (x *StatusReply) GetProtocol() uint32 {
 func (x *StatusReply) GetUnread() uint64 {
 	if x != nil {
 		return x.Unread
-	}
-	return 0
-}
-
-func (x *StatusReply) GetOlderNodes() []string {
-	if x != nil {
-		return x.OlderNodes
-	}
-	return nil
-}
-
-func (x *StatusReply) GetOlderCount() uint32 {
-	if x != nil {
-		return x.OlderCount
 	}
 	return 0
 }
@@ -22196,13 +22162,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tsurvivors\x18\x06 \x01(\rR\tsurvivors\x12\x18\n" +
 	"\acounted\x18\a \x01(\bR\acounted\x12%\n" +
 	"\x05share\x18F \x01(\v2\x0f.choir.v1.ShareR\x05share\x12#\n" +
-	"\rheaviest_left\x18G \x01(\bR\fheaviestLeft\"q\n" +
+	"\rheaviest_left\x18G \x01(\bR\fheaviestLeft\"=\n" +
 	"\rStatusRequest\x12 \n" +
-	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\x12\x1f\n" +
-	"\volder_nodes\x18\x02 \x01(\bR\n" +
-	"olderNodes\x12\x1d\n" +
-	"\n" +
-	"older_than\x18\x03 \x01(\rR\tolderThan\"\xdd\x03\n" +
+	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmedJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"\xa7\x03\n" +
 	"\vStatusReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x12\n" +
@@ -22216,13 +22178,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04root\x18\n" +
 	" \x01(\fR\x04root\x12\x1a\n" +
 	"\bprotocol\x18\v \x01(\rR\bprotocol\x12\x16\n" +
-	"\x06unread\x18\f \x01(\x04R\x06unread\x12\x1f\n" +
-	"\volder_nodes\x18\r \x03(\tR\n" +
-	"olderNodes\x12\x1f\n" +
-	"\volder_count\x18\x0e \x01(\rR\n" +
-	"olderCount\x12\x19\n" +
+	"\x06unread\x18\f \x01(\x04R\x06unread\x12\x19\n" +
 	"\adevices\x18\xe6\x01 \x01(\rR\adevices\x12&\n" +
-	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\"\x8f\x02\n" +
+	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnlineJ\x04\b\r\x10\x0eJ\x04\b\x0e\x10\x0f\"\x8f\x02\n" +
 	"\rReplicaStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
