@@ -22,8 +22,7 @@ import (
 // s.Running so that the statistics are averaged separately. It returns an error if the distortion
 // cannot be avoided.
 //
-// If there is no distortion, FitTo leaves s unchanged. Nodes that run older versions of choir can
-// then still use the settings.
+// If there is no distortion, FitTo leaves s unchanged.
 func (s *Settings) FitTo(e *model.External) error {
 	running, name, grid := e.Running(), s.Strategy.Name, s.Compression.WithDefaults()
 	defaults := Compression{}.WithDefaults()

@@ -18,16 +18,10 @@ import (
 // that the audit log says so.
 var ErrMoveNotRecorded = errors.New("officers may still see this move as unfinished")
 
-// FinishMove destroys the rows, models and keys of a node that has moved. code is the Move.Code
-// that its successor shows after ImportMove. It signs nothing, so the node stays outstanding for
-// erasure orders. Use FinishMoveAndReport unless the node cannot be opened.
-func FinishMove(ctx context.Context, dir, code string) error {
-	_, err := destroyMoved(ctx, dir, code, func(*Left) {})
-	return err
-}
-
-// FinishMoveAndReport is like FinishMove, and then sends the coordinators a signed statement of the
-// destruction. If only that fails, the error wraps ErrMoveNotRecorded. Each call sends it again.
+// FinishMoveAndReport destroys the rows, models and keys of a node that has moved. code is the
+// Move.Code that its successor shows after ImportMove. It then sends the coordinators a signed
+// statement of the destruction. If only that fails, the error wraps ErrMoveNotRecorded. Each call
+// sends it again.
 func FinishMoveAndReport(ctx context.Context, cfg Config, deps Deps, code string) error {
 	unsigned := errors.New("its key was already destroyed")
 	left, err := destroyMoved(ctx, cfg.Dir, code, func(left *Left) {

@@ -196,8 +196,6 @@ func (n *Node) serveAll() (stop func(), err error) {
 func (n *Node) announceShutdown(ctx context.Context, finished []*choirv1.RoundKey) {
 	req := n.pollRequest(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()
-	// Older coordinators ignore the Leaving field, so also report that the node accepts no tasks.
-	req.Resting = true
 	n.client.Goodbye(context.WithoutCancel(ctx), req)
 }
 

@@ -38,7 +38,7 @@ func TestGoodbye(t *testing.T) {
 			t.Fatalf("polled %v", all)
 		}
 		last := heard.Last()
-		if !last.Leaving || !last.Resting || last.WaitMs != 0 || len(last.Declined) != 1 ||
+		if !last.Leaving || last.WaitMs != 0 || len(last.Declined) != 1 ||
 			last.Declined[0].Reason != stoppedReason || last.Declined[0].Key.Round != 3 {
 			t.Errorf("its last poll was %v", last)
 		}

@@ -172,7 +172,9 @@ func TestMoveSurvivesAKillAtEveryStep(t *testing.T) {
 			}
 			arrived, err := node.ReadMove(m.path(to))
 			m.must(err)
-			m.must(node.FinishMove(m.t.Context(), m.path(from), arrived.Code))
+			m.must(m.runKilled(from, 0, func(ctx context.Context, cfg node.Config, deps node.Deps) error {
+				return node.FinishMoveAndReport(ctx, cfg, deps, arrived.Code)
+			}))
 			from = to
 		}
 		t.Logf("%d kills", kills)

@@ -106,8 +106,7 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 		}
 	}
 	if s.PrunePercent == 0 {
-		// The job has no pruned variant, so omit that variant's quality gate. Coordinators of
-		// protocol version 1 do not support this field.
+		// The job has no pruned variant, so omit that variant's quality gate, as stored jobs do.
 		s.GatePrunedPpm = 0
 	}
 	if schema == nil {

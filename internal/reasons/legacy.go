@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// NO STRING IN THIS FILE MAY BE REWORDED. It holds the sentences that older versions parse, and
-// those that replaying the log must reproduce exactly. This is the only file that inspects the text
-// of a message. To change the text that users see, edit texts.go.
+// NO STRING IN THIS FILE MAY BE REWORDED. It holds the sentences that were stored without a
+// code, and those that replaying the log must reproduce exactly. This is the only file that
+// inspects the text of a message. To change the text that users see, edit texts.go.
 
 // frozen maps reason codes to the sentences that are stored on disk and sent to other machines.
-// Their wording must never change, because older versions of choir depend on it. Each %s is
-// replaced by an argument of the reason.
+// Their wording must never change, because replay and Decode depend on it. Each %s is replaced by
+// an argument of the reason.
 var frozen = map[Code]string{
 	TrainingDiverged: "its training diverged",
 
@@ -94,13 +94,12 @@ const (
 // legacy is the code given to a sentence that was received or stored without a code.
 const legacy Code = "LEGACY"
 
-// Older versions recognise a reason by the prefix of its sentence, or by a phrase anywhere in it.
+// A sentence without a code is recognised by its prefix, or by a phrase anywhere in it.
 var (
 	prefixes = map[Code]string{
 		OnHold:        "on hold",
 		NotReleased:   "the release before stays: ",
 		AwaitsEncoder: "waits for nodes to fetch the encoder",
-		UnknownPath:   "unknown path",
 	}
 	phrases = map[Code]string{
 		TrainingDiverged: "diverged",
@@ -114,9 +113,6 @@ var (
 		RowsProtected:    "protects its rows",
 		QueryCohort:      "the query needs",
 		AwaitsApproval:   "choir job approve",
-		NoLeader:         "no leader confirms what this coordinator knows",
-		WrongRole:        " may not call ",
-		AwaitsEnrolment:  "waits for a coordinator to enrol it",
 	}
 	roundAbandoned = regexp.MustCompile(`(?s)^round (\d+) abandoned after (\d+) attempts: (.*)`)
 )

@@ -7,8 +7,8 @@
 //	why.String()            // for display: "the node has no table orders"
 //	why.Sentence()          // stored and transmitted together with the code
 //
-// Older versions use only sentences, without codes. legacy.go holds the sentences that they store
-// or parse, and decodes them. Package reasonpb converts reasons to protobuf.
+// Old logs and files hold only sentences, without codes. legacy.go holds those sentences, and
+// decodes them. Package reasonpb converts reasons to protobuf.
 package reasons
 
 import (

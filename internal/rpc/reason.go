@@ -70,12 +70,12 @@ func Error(code codes.Code, r *reasons.Reason) error {
 	return withInfo(status.Error(code, r.Sentence()), info)
 }
 
-// Cause returns the structured reason for a failed call. If an older coordinator sent only a
-// message, Cause parses the reason from that message.
+// Cause returns the structured reason for a failed call. The reason has no code if the server
+// attached none.
 func Cause(err error) *reasons.Reason {
 	text, info := status.Convert(err).Message(), infoOf(err)
 	if info == nil {
-		return reasons.Decode(text)
+		return reasons.Plain(text)
 	}
 	r := &reasons.Reason{Code: reasons.Code(info.Reason), Text: text}
 	for i := range len(info.Metadata) {

@@ -55,11 +55,10 @@ func TestErrorsCarryCodeAndArguments(t *testing.T) {
 	sent := Error(codes.PermissionDenied, reasons.New(reasons.WrongRole, "node a", "/Submit"))
 	reworded := status.Convert(sent).Proto()
 	if reworded.Message != sentence {
-		t.Errorf("older commands get %q", reworded.Message)
+		t.Errorf("the message is %q", reworded.Message)
 	}
 	reworded.Message = "other words"
-	older := status.Error(codes.PermissionDenied, sentence)
-	for _, err := range []error{sent, status.ErrorProto(reworded), older} {
+	for _, err := range []error{sent, status.ErrorProto(reworded)} {
 		if !Cause(err).Is(reasons.WrongRole) || RemoteError(err).Error() != sentence {
 			t.Errorf("%v has the cause %#v, and says %q", err, Cause(err), RemoteError(err))
 		}

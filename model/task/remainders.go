@@ -11,7 +11,7 @@ import (
 // label's standard deviation. The truncated low bits of each squared error (its remainder) are
 // therefore summed separately.
 //
-// Evaluation.Sums must keep its length to stay compatible with older nodes. The remainders
+// Evaluation.Sums must keep its length because logs store evaluations. The remainders
 // therefore reuse the element at sumIntervals, which otherwise counts prediction intervals. To tell
 // the two uses apart, remainderMark is added to each remainder. A sum of remainders is then greater
 // than the number of examples, and a count of intervals never is.
@@ -71,7 +71,7 @@ func exactSquares(e *model.Evaluation) *big.Int {
 	return sum.Add(sum.Lsh(sum, remainderBits), big.NewInt(remainders(e)))
 }
 
-// Coarsen converts an evaluation to the format that coordinators expect before protocol version 4.
+// Coarsen converts an evaluation to the format that logs hold from before protocol version 4.
 // That format has no separate sum for the low bits of the squared errors. Coarsen therefore rounds
 // that sum and adds it to the main sum of squared errors.
 func (regressionTask) Coarsen(e *model.Evaluation) {

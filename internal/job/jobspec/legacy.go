@@ -13,9 +13,8 @@ import (
 )
 
 // A legacy job has no algorithm settings. Instead, its top-level fields describe a multilayer
-// perceptron that is trained with federated averaging. Old logs contain such jobs, and a client
-// written for commit 9dce6c9 or earlier may still send one. This version of choir never writes
-// them.
+// perceptron that is trained with federated averaging. Old logs contain such jobs. No command
+// writes them.
 
 // IsLegacy reports whether a job uses the legacy format, which has no algorithm settings.
 func IsLegacy(spec *choirv1.JobSpec) bool { return len(spec.Algorithm) == 0 }

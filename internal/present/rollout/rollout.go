@@ -64,8 +64,7 @@ func ExplainState(u *choirv1.Uptake) string {
 	case Unused:
 		return cmp.Or(u.Reason, "has no prediction server")
 	case Unknown:
-		return "no report: the node has not connected yet, or the node or coordinator is older than " +
-			"protocol version 3"
+		return "no report: the node has not connected yet"
 	}
 	return ""
 }

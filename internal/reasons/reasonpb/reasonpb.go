@@ -1,6 +1,6 @@
 // Package reasonpb converts a reasons.Reason to and from its protobuf form, which consists of two
 // fields. The `reason` field holds the text. The `cause` field holds the reason's code and
-// arguments. Older versions of choir read only the text.
+// arguments.
 package reasonpb
 
 import (

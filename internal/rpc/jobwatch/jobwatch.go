@@ -73,7 +73,7 @@ func (w *Watch) Recv() (*choirv1.JobStatus, error) {
 
 // extend adds the earlier rounds that the coordinator omitted from a job's status. Afterwards, the
 // status starts at the round with index `from`. Rounds are copied from `known` where possible, and
-// fetched otherwise. Coordinators that use protocol version 1 never omit rounds.
+// fetched otherwise.
 func extend(
 	ctx context.Context, c choirv1.OperatorsClient, s *choirv1.JobStatus, known []*choirv1.RoundStatus,
 	from uint64,

@@ -13,6 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -159,20 +161,28 @@ func Hold(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, erro
 	return &choirv1.PollReply{}, nil
 }
 
-// Chunks returns a handler for blob downloads that sends the given chunks. The first chunk
-// announces the total size.
+// Chunks returns a handler for blob downloads that sends the given chunks, from the requested
+// offset. The first chunk announces the total size.
 func Chunks(
 	total uint64, chunks ...[]byte,
 ) func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {
-	return func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
-		for i, c := range chunks {
-			m := &choirv1.BlobChunk{Data: c}
-			if i == 0 {
-				m.Total = total
+	return func(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+		m := &choirv1.BlobChunk{Total: total, Offset: r.Offset}
+		skip := int(r.Offset)
+		if r.Offset > 0 && r.Offset >= total {
+			return status.Error(codes.OutOfRange, "the offset is beyond the end of the blob")
+		}
+		for _, c := range chunks {
+			if skip > 0 && skip >= len(c) {
+				skip -= len(c)
+				continue
 			}
+			m.Data = c[skip:]
 			if err := stream.Send(m); err != nil {
 				return err
 			}
+			m = &choirv1.BlobChunk{}
+			skip = 0
 		}
 		return nil
 	}

@@ -15,8 +15,6 @@ import (
 
 // findRestored checks whether the federation was restored from a backup. It asks the coordinators
 // at the given addresses for a restore record signed with the root key, and accepts a valid record.
-// The node must ask explicitly because coordinators with protocol version 2 do not send a chain of
-// rosters.
 func (m *Member) findRestored(ctx context.Context, addresses []string) {
 	ask := func(ctx context.Context, address string) transport.Restoration {
 		// The error can be ignored. A failed request returns an empty record, which the loop below

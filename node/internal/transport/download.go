@@ -158,9 +158,8 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 		}
 		if first {
 			total = m.Total
-			// Older coordinators ignore the requested offset and send the blob from its start.
-			// Discard any data received earlier.
-			if m.Offset == 0 {
+			// A coordinator that lacks the diffs sends an empty blob, whatever the offset.
+			if total == 0 {
 				d.restart()
 			}
 			if err := d.admit(total); err != nil {

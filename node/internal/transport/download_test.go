@@ -44,8 +44,8 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 		"empty chunks":    {endless(nil), "chunk of 0 bytes at offset 0"},
 		"too large":       {fedtest.Chunks(1<<40, body), "blob of 1099511627776 bytes is too large"},
 		"too large chunk": {fedtest.Chunks(5<<20, make([]byte, 5<<20)), "larger than max"},
-		"stalled": {func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
-			_ = stream.Send(&choirv1.BlobChunk{Data: body[:10], Total: uint64(len(body))})
+		"stalled": {func(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+			_ = fedtest.Chunks(uint64(len(body)), body[:10])(r, stream)
 			<-stream.Context().Done()
 			return nil
 		}, "the coordinator stopped sending"},
@@ -97,6 +97,23 @@ func TestDownloadDropsAWrongBeginning(t *testing.T) {
 		got, err := p.client("c1", "c2").Fetch(t.Context(), &Download{ID: id[:]})
 		if !bytes.Equal(got, body) || !slices.Equal(offsets, []uint64{4, 0}) {
 			t.Errorf("%q, %v, from offsets %v", got, err, offsets)
+		}
+	})
+}
+
+// A coordinator that lacks the diffs answers a resumed download with an empty blob.
+func TestDownloadDropsPartialDiffsThatAreGone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestFederation(t, "test")
+		p.Coordinator("c1", &fedtest.Service{OnBlob: fedtest.Chunks(10, []byte("0123"))})
+		p.Coordinator("c2", &fedtest.Service{OnBlob: func(_ *choirv1.BlobRequest,
+			s choirv1.Nodes_GetBlobServer) error {
+			return s.Send(&choirv1.BlobChunk{})
+		}})
+		d := &Download{ID: make([]byte, 32), Base: bytes.Repeat([]byte{1}, 32)}
+		if got, err := p.client("c1", "c2").Fetch(t.Context(), d); len(got) > 0 || err != nil {
+			t.Errorf("%q, %v; want no diffs", got, err)
 		}
 	})
 }

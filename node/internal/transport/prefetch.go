@@ -59,7 +59,7 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 	if err != nil {
 		return err
 	}
-	for first, highest := true, p.Written; !p.IsDone(); first = false {
+	for first := true; !p.IsDone(); first = false {
 		m, err := stream.Recv()
 		total := 0
 		if err == nil && p.Size == 0 {
@@ -75,10 +75,6 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 			return err
 		case len(m.Data) == 0 || first && m.Total != uint64(p.Size):
 			return errors.New("the coordinator sent a different blob from the one requested")
-		// Older coordinators ignore the requested offset and send the blob from its start, so write
-		// the file from its start too.
-		case first && m.Offset == 0:
-			p.Written = 0
 		}
 		if !p.Disk.Write(hex.EncodeToString(p.ID), p.Written, m.Data) {
 			return nil
@@ -86,10 +82,9 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 		if p.Progress != nil {
 			p.Progress(len(m.Data), total)
 		}
-		if p.Written += len(m.Data); p.Written > highest {
-			p.route.advanced = true
-			p.timeout.Reset(FetchTimeout)
-		}
+		p.Written += len(m.Data)
+		p.route.advanced = true
+		p.timeout.Reset(FetchTimeout)
 		w.expect(stallTimeout, "the coordinator stopped sending")
 	}
 	return nil

@@ -43,9 +43,9 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	releases, err := auditreport.NewTracer(log.Records).Releases(c.What)
 	if err != nil {
-		return usererr.WithHint(err, "run choir model list to see the releases. If the node is older "+
-			"than protocol version 3, its prediction ids do not identify a release; use model_name and "+
-			"model_version from the prediction response instead")
+		return usererr.WithHint(err, "run choir model list to see the releases. Prediction ids from "+
+			"before protocol version 3 do not identify a release; use model_name and model_version "+
+			"from the prediction response instead")
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"releases": releases})

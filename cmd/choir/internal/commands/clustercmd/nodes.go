@@ -27,7 +27,6 @@ func (nodesCommand) Help() string {
 that it serves. Notes below the table explain why a node is missing a release, and report damaged
 files. The state "resting" means that a node is connected but accepts no tasks, because it is
 outside its training hours, on battery or paused. An offline node is shown with its last report.
-Nodes older than protocol version 3 send no reports.
 
 Example: choir cluster nodes -o json`
 }

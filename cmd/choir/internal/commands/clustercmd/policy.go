@@ -93,8 +93,7 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 
 // applyMaskFlags sets the secure aggregation requirement in the officer's decision d. The new
 // requirement is the current one (`old`) with the command's flags applied. If secure aggregation
-// was optional and stays optional, d is left unchanged. Older coordinators can then still read the
-// decision.
+// was optional and stays optional, d is left unchanged.
 func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error {
 	hadMasks := old != audit.Masks{}
 	switch {

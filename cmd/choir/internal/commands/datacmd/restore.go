@@ -94,7 +94,7 @@ func (c *restoreCommand) restore(
 			"the rows were restored, but their privacy budget counts as fully spent; to recover the "+
 				"unspent budget, run choir node succeed")
 	} else if err != nil {
-		// Only warn, because this call fails if the running node is an older version of choir.
+		// Only warn, because the rows are restored and no claim was given.
 		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not have been restored: %v\n", err)
 	}
 	if !c.JSON() {

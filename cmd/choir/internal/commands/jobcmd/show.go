@@ -112,8 +112,6 @@ func (c *showCommand) print(out io.Writer, v *jobView, s *choirv1.JobStatus) err
 	}
 	if v.Terms != nil {
 		fmt.Fprint(out, v.Terms)
-	} else if s.Terms != "" { // older coordinators send at most a text summary of the terms
-		fmt.Fprintln(out, s.Terms)
 	}
 	if v.ApprovedBy != "" {
 		fmt.Fprintln(out, "approved by officer", v.ApprovedBy)

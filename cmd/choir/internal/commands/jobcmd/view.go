@@ -46,8 +46,7 @@ type jobView struct {
 	// model the nodes serve.
 	ReleaseRecalled bool `json:"release_recalled,omitempty"`
 
-	// Terms holds the job's privacy-related settings. It is nil if the coordinator is too old to
-	// send them.
+	// Terms holds the job's privacy-related settings. Only choir job show sets it.
 	Terms *oversight.Terms `json:"terms,omitempty"`
 
 	Purpose    string `json:"purpose,omitempty"`
@@ -58,7 +57,7 @@ type jobView struct {
 	// the epsilon that holds if the other nodes are honest.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 
-	// Plan holds the job's training settings. It is nil if the coordinator is too old to send them.
+	// Plan holds the job's training settings. It is nil if the status has none.
 	Plan *planView `json:"plan,omitempty"`
 	// Update describes a pending change from choir job update. It is nil if no change is pending.
 	Update *updateView `json:"update,omitempty"`

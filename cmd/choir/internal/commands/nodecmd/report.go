@@ -41,12 +41,11 @@ type report struct {
 	Now    time.Time
 	Policy string
 	Budget string
-	TooOld bool           // the running node computes no alerts
 	reader advice.Context // how a command reaches this node
 }
 
 func (c *statusCommand) writeReport(t *cli.Terminal, file localnode.File, s *node.Status) error {
-	r := report{Status: s, Now: clock.Now(), TooOld: s.Alerts == nil, reader: c.reader(s)}
+	r := report{Status: s, Now: clock.Now(), reader: c.reader(s)}
 	if file.Policy != (node.Policy{}) {
 		r.Policy, _ = yamlfile.Inline(file.Policy) // cannot fail: it has only strings and numbers
 	}

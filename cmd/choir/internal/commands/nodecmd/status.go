@@ -64,7 +64,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	s.URL = cmp.Or(s.URL, file.URL()) // stopped and older nodes report none
+	s.URL = cmp.Or(s.URL, file.URL()) // a stopped node reports none
 	addSchemaChanges(ctx, t, file, s)
 	if c.Report != "" {
 		if err := c.writeReport(t, file, s); err != nil {
@@ -301,7 +301,7 @@ func (c *statusCommand) printLocalEvaluations(t *cli.Terminal, s *node.Status) {
 		if w.Headline != nil {
 			printUnlessAlerted(t.Out, s.Alerts, "", w.Model+": "+w.Headline.String())
 		}
-		details := c.All || w.Headline == nil // older nodes have no headline
+		details := c.All || w.Headline == nil // without a headline, the details are all there is
 		if details && w.Others != nil {
 			fmt.Fprintln(t.Out, w)
 		}

@@ -117,8 +117,7 @@ func (c *FeedbackCommand) send(
 	return s.call(ctx, http.MethodPost, path+"/feedback", body, taken)
 }
 
-// body returns the feedback request without the inputs. It omits unused keys, because an older node
-// rejects keys that it does not support.
+// body returns the feedback request without the inputs.
 func (c *FeedbackCommand) body() map[string]any {
 	body := map[string]any{"prediction_id": c.ID, "outcome": c.Outcome}
 	if len(c.And) > 0 {

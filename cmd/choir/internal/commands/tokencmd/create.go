@@ -75,8 +75,7 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	uses := c.Uses
 	if uses == 1 {
-		// Send 0 for a single-use token. This omits the field from the request, because protocol
-		// version 1 does not support it.
+		// Send 0 for a single-use token. The replicated state stores such a token that way.
 		uses = 0
 	}
 	reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{
