@@ -2,6 +2,7 @@ package node
 
 import (
 	"choir.example/node/internal/budget"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/policy"
@@ -47,3 +48,24 @@ const (
 // Source describes a file to import and how to read it.
 // See [choir.example/node/store/internal/ingest.Source].
 type Source = store.Source
+
+// Aliases for the messages of the prediction server, which commands exchange with a node.
+type (
+	// Tensor is an input or output tensor. See [choir.example/node/internal/inference.Tensor].
+	Tensor = inference.Tensor
+	// Feedback is the true outcome of a prediction.
+	// See [choir.example/node/internal/inference.Feedback].
+	Feedback = inference.Feedback
+	// FeedbackTaken is the reply to Feedback.
+	// See [choir.example/node/internal/inference.FeedbackTaken].
+	FeedbackTaken = inference.FeedbackTaken
+	// ModelInUse identifies a release that the node serves.
+	// See [choir.example/node/internal/inference.ModelInUse].
+	ModelInUse = inference.ModelInUse
+	// ErrorReply is the reply to a failed request.
+	// See [choir.example/node/internal/inference.ErrorReply].
+	ErrorReply = inference.ErrorReply
+)
+
+// ErrUnknownPrediction means that Feedback names a prediction that the node no longer has.
+var ErrUnknownPrediction = inference.ErrUnknownPrediction

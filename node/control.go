@@ -12,7 +12,7 @@ import (
 
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/predict/personal"
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 )
 
 // controlSocket is the name of a Unix socket that only the node owner can open. A running node

@@ -19,7 +19,7 @@ import (
 	"choir.example/internal/data/unavailable"
 	"choir.example/internal/rpc/inprocess"
 	"choir.example/model/data"
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )

@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/node/inference"
 	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"

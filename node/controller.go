@@ -16,7 +16,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/sockets"
 	"choir.example/internal/usererr"
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 )
 
 // ErrNotRunning means that no node is running in a directory.

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"choir.example/internal/reasons"
-	"choir.example/node/inference"
 	"choir.example/node/internal/erasure"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/membership"
 	"choir.example/privacy/seal"
 )

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"choir.example/node/inference"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/inference"
 	"choir.example/privacy/seal"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"choir.example/internal/telemetry/scrape"
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/worker"
 	"choir.example/node/store"

@@ -22,12 +22,12 @@ import (
 	"time"
 
 	"choir.example/internal/telemetry/scrape"
-	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/jobterms"
 	"choir.example/node/internal/livemetrics"
 	"choir.example/node/internal/masking"

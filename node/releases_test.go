@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"choir.example/model"
-	"choir.example/node/inference"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/training"

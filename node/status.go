@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"choir.example/internal/sealedfile"
-	"choir.example/node/inference"
 	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/encodercache"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/jobterms"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/personalize"

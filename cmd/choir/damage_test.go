@@ -23,7 +23,6 @@ import (
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
-	"choir.example/node/inference"
 	"choir.example/node/store"
 
 	"google.golang.org/grpc/test/bufconn"
@@ -396,7 +395,7 @@ func (d *damagedShop) importAgain() {
 // checkSafe checks the invariants that must hold while the node is damaged.
 func (d *damagedShop) checkSafe(mustServe bool) {
 	s := d.status()
-	isM := func(m inference.ModelInUse) bool { return m.Name == "m" }
+	isM := func(m node.ModelInUse) bool { return m.Name == "m" }
 	got := d.predict()
 	if got != d.answer && (mustServe || slices.ContainsFunc(s.Models, isM)) {
 		d.failf(ruleWorks, "it answers %s, want %s", got, d.answer)

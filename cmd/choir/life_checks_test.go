@@ -14,7 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/node/inference"
+	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 )
@@ -304,10 +304,10 @@ func (l *life) lastCohort(r lifeRelease) (_ map[string]bool, forgot bool) {
 	return nil, false
 }
 
-func (l *life) serving(s *lifeShop) inference.ModelInUse {
+func (l *life) serving(s *lifeShop) node.ModelInUse {
 	status, err := s.node.Status()
 	l.must(err)
-	return append(status.Models, inference.ModelInUse{})[0]
+	return append(status.Models, node.ModelInUse{})[0]
 }
 
 // checkServing compares what nodes serve with the output of cluster nodes, and that output with the

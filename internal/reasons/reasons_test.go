@@ -59,7 +59,7 @@ func TestEveryCodeRenders(t *testing.T) {
 func TestCallsFitTheirCodes(t *testing.T) {
 	codes, files, checked := declared(t), token.NewFileSet(), map[Code]bool{}
 	for _, dir := range []string{"coordinator", "internal/coordinator/state", "coordinator/internal/*",
-		"node", "node/inference", "node/internal/*", "internal/eval/baseline",
+		"node", "node/internal/*", "internal/eval/baseline",
 		"internal/eval/scorecard"} {
 		paths, _ := filepath.Glob("../../" + dir + "/*.go")
 		for _, path := range paths {

@@ -107,9 +107,9 @@ var layers = map[string][]string{
 	"coordinator/internal":       shared,
 	"coordinator":                shared,
 	"node/store":                 {"internal", "model", "privacy"},
-	"node/inference": sharedAnd("node/store", "node/internal/historycache",
+	"node/internal/inference": sharedAnd("node/store", "node/internal/historycache",
 		"node/internal/httptoken", "node/internal/openai", "node/internal/recorder"),
-	"node/internal":      sharedAnd("node/store", "node/inference"),
+	"node/internal":      sharedAnd("node/store", "node/internal/inference"),
 	"node":               shared,
 	"simulate/attack":    {},
 	"simulate/partition": {"model"},
@@ -185,7 +185,7 @@ var highestData = map[string]string{
 
 // wrapperUsers lists the packages that may import model/data, because public structs use its Format
 // and Options types.
-var wrapperUsers = []string{"cmd/choir/internal/tableimport", "node", "node/inference",
+var wrapperUsers = []string{"cmd/choir/internal/tableimport", "node", "node/internal/inference",
 	"node/store/internal/ingest", "simulate/dataset"}
 
 // contained maps the import path prefix of a third-party dependency to the packages that may import

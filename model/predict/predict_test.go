@@ -19,7 +19,7 @@ import (
 	"choir.example/model/predict"
 )
 
-// The tests in node/inference check that these predictions equal a node's.
+// The tests in node/internal/inference check that these predictions equal a node's.
 
 func must[T any](v T, err error) T {
 	if err != nil {

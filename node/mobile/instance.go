@@ -7,9 +7,9 @@ import (
 
 	"choir.example/internal/protocol/device"
 	"choir.example/node"
-	"choir.example/node/inference"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/policy"
 	"choir.example/node/store"
 

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 )
 
 // The methods in this file call the prediction server's HTTP handlers, so their validation, metrics

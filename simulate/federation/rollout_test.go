@@ -30,7 +30,6 @@ import (
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/node"
-	"choir.example/node/inference"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
 )
@@ -196,7 +195,7 @@ func (f *servingFleet) ask(t *testing.T, name string, n, right int) {
 			bought = !bought
 		}
 		if _, err := control.Feedback(t.Context(),
-			inference.Feedback{PredictionID: said.Parameters.ID, Outcome: bought}); err != nil {
+			node.Feedback{PredictionID: said.Parameters.ID, Outcome: bought}); err != nil {
 			t.Fatal(err)
 		}
 	}

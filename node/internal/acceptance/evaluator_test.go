@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/internal/sealedfile"
-	"choir.example/node/inference"
 	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/storetest"
 
 	"github.com/prometheus/client_golang/prometheus"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/internal/platform/pause"
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 	"choir.example/node/store"
 )
 

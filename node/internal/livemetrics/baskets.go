@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/model"
-	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/inference"
 )
 
 // maxBaskets is the maximum number of a day's baskets or events in one evaluation.

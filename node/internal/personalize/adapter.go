@@ -21,8 +21,8 @@ import (
 
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/store"
 )

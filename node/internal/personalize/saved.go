@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/platform/shred"
 	"choir.example/internal/predict/personal"
 	"choir.example/internal/sealedfile"
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 	"choir.example/node/store"
 )
 

@@ -1,7 +1,7 @@
 package releases
 
 import (
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"choir.example/internal/reasons"
-	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/encodercache"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/testseed"
-	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"

@@ -12,8 +12,8 @@ import (
 
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/node/inference"
 	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"

@@ -12,7 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/usererr"
-	"choir.example/node/inference"
+	"choir.example/node"
 )
 
 // readyTimeout limits a request to the health address. It is shorter than the default probe timeout
@@ -80,7 +80,7 @@ func (a AliveFlag) Probe(ctx context.Context, t *cli.Terminal, who, address stri
 		_, err = fmt.Fprintln(t.Out, who+" is "+successText)
 		return err
 	}
-	var said inference.ErrorReply // nodes respond in JSON, coordinators in plain text
+	var said node.ErrorReply // nodes respond in JSON, coordinators in plain text
 	_ = json.Unmarshal(body, &said)
 	said.Error = cmp.Or(said.Error, strings.TrimSpace(string(body)), reply.Status)
 	return fmt.Errorf("%s is not %s: %w", who, successText, said.Err())

@@ -1,6 +1,7 @@
 package localnode
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -10,9 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/reasons"
-	"choir.example/internal/usererr"
 	"choir.example/node"
-	"choir.example/node/inference"
 )
 
 func TestStatusOfANodeThatWaitsToEnrol(t *testing.T) {
@@ -21,12 +20,13 @@ func TestStatusOfANodeThatWaitsToEnrol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	replies := map[string]error{"another daemon": errors.New("another daemon"),
-		waits: usererr.WithKind(errors.New(waits), reasons.AwaitsEnrolment)}
+	replies := map[string]node.ErrorReply{"another daemon": {Error: "another daemon"},
+		waits: {Error: waits, Reason: string(reasons.AwaitsEnrolment)}}
 	for probeErr, want := range map[string]string{waits: waits,
 		"another daemon": "the node is not enrolled"} {
 		health := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			inference.ReplyError(w, http.StatusServiceUnavailable, replies[probeErr])
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_ = json.NewEncoder(w).Encode(replies[probeErr])
 		}))
 		file.Name, file.Dir, file.Health = "n1", t.TempDir(), health.Listener.Addr().String()
 		_, err := Status(t.Context(), &cli.Terminal{Out: io.Discard, Err: io.Discard}, file)

@@ -23,7 +23,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/node/inference"
+	"choir.example/node"
 )
 
 // serverFlag holds the flags for connecting to a node's prediction server.
@@ -176,7 +176,7 @@ func noResponseError(err error) error {
 
 // serverError converts the node's error response into an error with a hint.
 func serverError(code int, body []byte) error {
-	var lastReason inference.ErrorReply
+	var lastReason node.ErrorReply
 	if json.Unmarshal(body, &lastReason) != nil || lastReason.Error == "" {
 		lastReason.Error = http.StatusText(code)
 	}
@@ -189,7 +189,7 @@ func serverError(code int, body []byte) error {
 		return usererr.WithHint(err,
 			"pass the node's token with --token-file; it is in http.token in the node's directory")
 	case http.StatusNotFound:
-		if errors.Is(err, inference.ErrUnknownPrediction) {
+		if errors.Is(err, node.ErrUnknownPrediction) {
 			return usererr.WithHint(err, "pass the inputs again: choir feedback ID yes KEY=VALUE …")
 		}
 		return usererr.WithHint(&notFoundError{err},

@@ -10,7 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/usererr"
-	"choir.example/node/inference"
+	"choir.example/node"
 )
 
 // FeedbackCommand is `choir feedback`.
@@ -55,11 +55,11 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	var taken inference.FeedbackTaken
+	var taken node.FeedbackTaken
 	// Try each model in turn, because only the model that made the prediction recognises the
 	// prediction's id.
 	for _, name := range names {
-		if err = c.send(ctx, s, name, &taken); !errors.Is(err, inference.ErrUnknownPrediction) {
+		if err = c.send(ctx, s, name, &taken); !errors.Is(err, node.ErrUnknownPrediction) {
 			break
 		}
 	}

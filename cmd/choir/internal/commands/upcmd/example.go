@@ -21,7 +21,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/present/format"
-	"choir.example/node/inference"
+	"choir.example/node"
 )
 
 // example is a sample prediction for synthetic input values. It never uses a shop's real rows,
@@ -224,7 +224,7 @@ func postPrediction(
 	if reply.StatusCode == http.StatusOK {
 		return json.NewDecoder(reply.Body).Decode(into)
 	}
-	errorReply := inference.ErrorReply{Error: reply.Status}
+	errorReply := node.ErrorReply{Error: reply.Status}
 	// If the body cannot be decoded, errorReply keeps the HTTP status as its message.
 	_ = json.NewDecoder(reply.Body).Decode(&errorReply)
 	return errorReply.Err()

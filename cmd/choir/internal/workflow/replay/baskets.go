@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
-	"choir.example/node/inference"
+	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -128,13 +128,13 @@ func (f *Fleet) nextBasket(
 	return f.recommend(ctx, node, map[string]any{"only_new": onlyNew}, input)
 }
 
-func textInput(name, value string) inference.Tensor {
-	return inference.Tensor{Name: name, Datatype: "BYTES", Shape: []int{1}, Data: []any{value}}
+func textInput(name, value string) node.Tensor {
+	return node.Tensor{Name: name, Datatype: "BYTES", Shape: []int{1}, Data: []any{value}}
 }
 
 // recommend sends a request with one row to a node, and returns the recommended items.
 func (f *Fleet) recommend(
-	ctx context.Context, node int, parameters map[string]any, inputs ...inference.Tensor,
+	ctx context.Context, node int, parameters map[string]any, inputs ...node.Tensor,
 ) (items []string, err error) {
 	var reply inferResponse
 	request := map[string]any{"parameters": parameters, "inputs": inputs}

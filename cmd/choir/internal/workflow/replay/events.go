@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/usererr"
-	"choir.example/node/inference"
+	"choir.example/node"
 )
 
 // An event log is scored in real time. A node receives a period's events in order, and predicts a
@@ -142,9 +142,9 @@ func (p *Player) eventCases(node int, rows []Row) ([]basket.LaterEvent, error) {
 
 // nextEvent requests recommendations from a node, with the visitor and the search term of a row.
 func (f *Fleet) nextEvent(
-	ctx context.Context, node int, r Row, purchase, onlyNew bool,
+	ctx context.Context, at int, r Row, purchase, onlyNew bool,
 ) ([]string, error) {
-	var inputs []inference.Tensor
+	var inputs []node.Tensor
 	for _, k := range append([]int{f.table.visitorColumn(r)}, f.table.search...) {
 		if r[k] != "" {
 			inputs = append(inputs, textInput(f.table.columns[k], r[k]))
@@ -154,5 +154,5 @@ func (f *Fleet) nextEvent(
 	if purchase {
 		parameters["target"] = "purchase"
 	}
-	return f.recommend(ctx, node, parameters, inputs...)
+	return f.recommend(ctx, at, parameters, inputs...)
 }

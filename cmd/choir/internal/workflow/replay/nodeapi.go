@@ -18,7 +18,6 @@ import (
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node"
-	"choir.example/node/inference"
 )
 
 // This file calls a node's API as a shop's software would: it imports rows, requests predictions
@@ -207,14 +206,14 @@ func (f *Fleet) servedClasses(ctx context.Context, at int) ([]string, error) {
 
 // inputs converts queries to request tensors. There is one tensor for each column except the label.
 // A recommender gets an additional tensor with the customers' past items.
-func (t *table) inputs(queries []query) (all []inference.Tensor) {
+func (t *table) inputs(queries []query) (all []node.Tensor) {
 	add := func(name string, value func(query) any) {
 		values := make([]any, len(queries))
 		for i, q := range queries {
 			values[i] = value(q)
 		}
 		all = append(all,
-			inference.Tensor{Name: name, Datatype: "BYTES", Shape: []int{len(values)}, Data: values})
+			node.Tensor{Name: name, Datatype: "BYTES", Shape: []int{len(values)}, Data: values})
 	}
 	for i, name := range t.columns {
 		if i == t.label {
@@ -234,8 +233,8 @@ func (t *table) inputs(queries []query) (all []inference.Tensor) {
 // sendFeedback reports the outcomes of predictions.
 func (f *Fleet) sendFeedback(ctx context.Context, at int, pending []pendingFeedback) error {
 	for _, p := range pending {
-		feedback := inference.Feedback{PredictionID: p.id, Outcome: p.outcomes}
-		if err := f.call(ctx, at, "/feedback", feedback, &inference.FeedbackTaken{}); err != nil {
+		feedback := node.Feedback{PredictionID: p.id, Outcome: p.outcomes}
+		if err := f.call(ctx, at, "/feedback", feedback, &node.FeedbackTaken{}); err != nil {
 			return err
 		}
 	}

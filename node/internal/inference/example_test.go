@@ -13,7 +13,7 @@ import (
 
 	"choir.example/model"
 	"choir.example/model/data"
-	"choir.example/node/inference"
+	"choir.example/node/internal/inference"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
