@@ -72,7 +72,7 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 	}
 	out := &choirv1.Release{Model: rel.Model, Version: rel.Version, Job: rel.Job, Round: rel.Round,
 		Deleted: rel.Deleted, Recalled: rel.Recalled, From: rel.From, By: rel.By,
-		TrainWindow: rel.Train.Message(), JudgeWindow: rel.Judge.Message(),
+		TrainWindow: rel.Train.Message(), JudgeWindow: rel.Validation.Message(),
 		Personalise: rel.Personalise, ReplacesPlain: c.replica.State().IsPrivate(rel)}
 	if rel.IsCanary() {
 		out.Canary = &choirv1.Canary{Percent: rel.Canary.Percent,

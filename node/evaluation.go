@@ -32,9 +32,9 @@ type LocalEvaluation struct {
 	Later *LaterEvaluation `json:"later,omitempty"`
 	// Refused is the newest release that was rejected because it is worse on this node's rows.
 	Refused *RefusedRelease `json:"refused,omitempty"`
-	// Unjudged explains why the model's releases cannot be evaluated on the node's validation rows,
-	// and how to fix that.
-	Unjudged string `json:"unjudged,omitempty"`
+	// NotEvaluated explains why the model's releases cannot be evaluated on the node's validation
+	// rows, and how to fix that.
+	NotEvaluated string `json:"unjudged,omitempty"`
 }
 
 // String returns a summary with the name of the model, the metric of each compared model
@@ -56,7 +56,7 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	for _, r := range n.evaluator.Results() {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
 			Others: r.Federated, Alone: r.Local, Personal: r.Personal, Refused: r.Refused,
-			Unjudged: r.NotEvaluated, Later: n.live.Later(r.Model), Baskets: r.Baskets,
+			NotEvaluated: r.NotEvaluated, Later: n.live.Later(r.Model), Baskets: r.Baskets,
 			Headline: cmp.Or(n.live.Headline(r.Model), r.Headline())})
 	}
 	if n.server == nil {

@@ -155,9 +155,9 @@ func (d *descendantFinder) read(record Record) (one Descendant) {
 			d.jobs[r.Job] = source{release: d.releases[releaseKey{r.Model, r.Version}]}
 		}
 	case *RunPlanned:
-		if r.Anew && r.Start == [32]byte{} {
+		if r.FromScratch && r.Start == [32]byte{} {
 			d.jobs[r.Job] = source{}
-		} else if r.Anew {
+		} else if r.FromScratch {
 			d.startFrom(r.Job, r.Start)
 		}
 	case *RoundOpened:

@@ -132,7 +132,7 @@ func (l *lineageReader) read(record Record) {
 			l.addStartModel(&StartModel{Job: r.Job, Blob: r.Start, Model: r.Model, Version: r.Version})
 		}
 	case *RunPlanned:
-		if r.Anew {
+		if r.FromScratch {
 			l.starts[r.Job] = r.Start
 		}
 	case *RoundOpened:

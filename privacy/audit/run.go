@@ -18,13 +18,13 @@ const MaxTrials = 2
 type RunPlanned struct {
 	Job string
 	// Began is the round number just before the run's first training round. If the run starts from
-	// scratch (Anew), the round with this number collects statistics.
+	// scratch, the round with this number collects statistics.
 	//
 	// If Began is 0, training simply continues after the job's last round. All fields except Job
 	// are then zero.
-	Began        uint64
-	Train, Judge Window
-	Anew         bool // true if the run starts from scratch, with new statistics and a new model
+	Began             uint64
+	Train, Validation Window
+	FromScratch       bool // true if the run starts from scratch, with new statistics and a new model
 	// Start is the digest of the model that supplies the initial weights if the run starts from
 	// scratch. It is zero if the initial weights are random.
 	Start [32]byte
@@ -49,11 +49,11 @@ func (*RunPlanned) Kind() Kind { return kindRunPlanned }
 func (r *RunPlanned) visit(v visitor) {
 	v.str(&r.Job)
 	v.uint(&r.Began)
-	for _, w := range []*Window{&r.Train, &r.Judge} {
+	for _, w := range []*Window{&r.Train, &r.Validation} {
 		v.int(&w.At)
 		v.uint32(&w.Newest)
 	}
-	v.bool(&r.Anew)
+	v.bool(&r.FromScratch)
 	v.digest(&r.Start)
 	v.bool(&r.Trial)
 	v.int(&r.Margin)
@@ -68,7 +68,7 @@ func (h *history) planRun(r *RunPlanned) error {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
 	first := r.Began + 1
-	if r.Anew {
+	if r.FromScratch {
 		first = r.Began
 	}
 	switch {
@@ -78,13 +78,13 @@ func (h *history) planRun(r *RunPlanned) error {
 		err = errors.New("the plan has settings but no starting round")
 	case r.Began > 0 && j.last != nil && first <= j.last.Round:
 		err = fmt.Errorf("the plan reuses round number %d", first)
-	case r.Start != [32]byte{} && (!r.Anew || r.Start != j.model):
+	case r.Start != [32]byte{} && (!r.FromScratch || r.Start != j.model):
 		err = errors.New("the plan takes its initial weights from a model other than the job's")
-	case r.Anew && !j.terms.MayRenew() && (j.hasStatistics || j.hasStartModel):
+	case r.FromScratch && !j.terms.MayRenew() && (j.hasStatistics || j.hasStartModel):
 		err = errors.New("the run starts from scratch, but the job's terms do not allow new statistics")
 	case r.Trial && j.trials >= MaxTrials:
 		err = fmt.Errorf("there are more than %d consecutive trials", MaxTrials)
-	case j.terms.Protects() && (r.Trial || r.Train != Window{} || r.Judge != Window{}):
+	case j.terms.Protects() && (r.Trial || r.Train != Window{} || r.Validation != Window{}):
 		err = errors.New("a private job cannot run trials or restrict a run to the newest rows")
 	}
 	if err != nil {
@@ -98,7 +98,7 @@ func (h *history) planRun(r *RunPlanned) error {
 	if r.Began > 0 {
 		j.next, j.lastAttempt, j.candidates = first, 0, nil
 	}
-	if r.Anew {
+	if r.FromScratch {
 		j.model, j.steps = r.Start, nil
 	}
 	return nil

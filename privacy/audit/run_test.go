@@ -13,7 +13,7 @@ func (f *federation) plannedRun(plan RunPlanned, version uint64) []Record {
 	spec, round := dig(byte(0x10+plan.Began)), plan.Began+1
 	records := []Record{&JobControlled{Job: "j", Action: "again", Rounds: 1, Spec: spec}, &plan}
 	training := f.round(round, 1, roundTraining, "m o")
-	if plan.Anew {
+	if plan.FromScratch {
 		records = append(records, f.round(plan.Began, 1, roundStatistics, "m o")...)
 	} else {
 		training[0].(*RoundOpened).Model = made(1)
@@ -55,8 +55,8 @@ func TestPlansOfRuns(t *testing.T) {
 			"does not start from"},
 	} {
 		s := f.recurring()
-		s.add(f.plannedRun(RunPlanned{Began: 3, Anew: true, Trial: true}, 0)...)
-		s.add(f.plannedRun(RunPlanned{Began: 6, Anew: true, Trial: true, Start: made(1)}, 0)...)
+		s.add(f.plannedRun(RunPlanned{Began: 3, FromScratch: true, Trial: true}, 0)...)
+		s.add(f.plannedRun(RunPlanned{Began: 6, FromScratch: true, Trial: true, Start: made(1)}, 0)...)
 		s.add(f.plannedRun(RunPlanned{Began: 8}, 2)...)
 		c.change(s)
 		_, err := replay(encoded(s.records))
@@ -77,7 +77,7 @@ func TestLineageOfARunFromScratch(t *testing.T) {
 		s := f.recurring()
 		// otherwise the releases would be copies of each other
 		nth[*Released](s, 0).Variants[1].Blob = dig(0x61)
-		s.add(f.plannedRun(RunPlanned{Began: 3, Anew: true, Start: start}, 2)...)
+		s.add(f.plannedRun(RunPlanned{Began: 3, FromScratch: true, Start: start}, 2)...)
 		l := LineageOf(s.records)
 		got := fmt.Sprintf("rounds %v, from n: %d, descendants: %d", l.Trainings(l.Releases[1])[0].Rounds,
 			len(l.LearntFrom("n")), len(Descendants(s.records, "model", 1)))

@@ -71,7 +71,7 @@ func TestAnUnevaluatedFirstRunStartsOver(t *testing.T) {
 				}
 				s.wantAlert(overview.Stalled)
 				for _, r := range s.records() {
-					if p, ok := r.(*audit.RunPlanned); ok && (!p.Anew || p.Start != [32]byte{}) {
+					if p, ok := r.(*audit.RunPlanned); ok && (!p.FromScratch || p.Start != [32]byte{}) {
 						s.t.Errorf("a run continued from an unevaluated model: %+v", p)
 					}
 				}

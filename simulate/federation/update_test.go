@@ -251,7 +251,7 @@ func (s *shops) offersGrow() {
 	s.sells(s.rests(), 0, 1, 2, 3)
 	if !slices.ContainsFunc(s.records()[before:], func(r audit.Record) bool {
 		plan, ok := r.(*audit.RunPlanned)
-		return ok && plan.Anew && plan.Train == audit.Window{} &&
+		return ok && plan.FromScratch && plan.Train == audit.Window{} &&
 			strings.HasPrefix(plan.Why, "the statistics no longer fit")
 	}) {
 		s.t.Error("the job has not renewed its statistics")

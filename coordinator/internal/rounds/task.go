@@ -10,7 +10,7 @@ import (
 func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	t := &choirv1.Task{Key: r.Key(j.Name), Kind: r.Kind, Plan: r.Plan[:], Job: j.MustSpec(),
 		Seed: r.Seed, Cluster: s.Cluster, Steps: r.Steps, Day: r.Day, Began: j.Began,
-		TrainWindow: j.Plan.Train.Message(), JudgeWindow: j.Plan.Judge.Message()}
+		TrainWindow: j.Plan.Train.Message(), JudgeWindow: j.Plan.Validation.Message()}
 	if start := r.Start(); !start.IsZero() {
 		t.Model, t.Shadowed = start[:], !r.Shadow.IsZero()
 	}

@@ -16,7 +16,7 @@ import (
 // so any step sizes would be a guess. An overflow in the first round would leave the run without a
 // model to release.
 func (j *Job) stepsFor(r *Round) []int32 {
-	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Masks != nil && !j.Unjudged {
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Masks != nil && !j.Unevaluated {
 		return nil
 	}
 	return j.Steps

@@ -36,10 +36,10 @@ type Backers struct {
 	// milliseconds. Such a shortage blocks releases (see RunHeld). Short is 0 if enough nodes
 	// evaluated the last run.
 	Short int64 `json:",omitempty"`
-	// Judged is the time at which the last run was evaluated, in Unix milliseconds. It is used to
+	// Evaluated is the time at which the last run was evaluated, in Unix milliseconds. It is used to
 	// measure the gap between two runs, because a gap adds at most maxAbsenceStep to the time for
 	// which a node has been absent.
-	Judged int64 `json:",omitempty"`
+	Evaluated int64 `json:"Judged,omitempty"`
 }
 
 // DefaultSeen is the default of a job's `seen` setting, which says how long after its last contact
@@ -74,8 +74,8 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 		b = s.assumedBackers(spec)
 	}
 	b.Nodes = maps.Clone(b.Nodes)
-	if b.Judged > 0 {
-		b.excuse(max(now-b.Judged-maxAbsenceStep(spec), 0))
+	if b.Evaluated > 0 {
+		b.excuse(max(now-b.Evaluated-maxAbsenceStep(spec), 0))
 	}
 	for _, x := range s.Ledger.Successions {
 		if _, backs := b.Nodes[x.From]; backs {
@@ -263,7 +263,7 @@ func (t *transition) recordEvaluators(
 	q.present = min(q.present, count)
 	held := spec.EveryMs > 0 && !q.reached()
 	next := Backers{Nodes: map[string]int64{}, Count: max(b.Count, count),
-		Judged: cmp.Or(now, b.Judged)}
+		Evaluated: cmp.Or(now, b.Evaluated)}
 	if held {
 		next.Count, next.Short = b.Count, cmp.Or(b.Short, now)
 	}

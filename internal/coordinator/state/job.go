@@ -155,9 +155,9 @@ type Job struct {
 	Voided uint64 `json:",omitempty"`
 	// Voids counts consecutive void rounds. The run fails when the count reaches max_attempts.
 	Voids uint32 `json:",omitempty"`
-	// Unjudged is true if a masked job has a newly trained model that has not been evaluated or
+	// Unevaluated is true if a masked job has a newly trained model that has not been evaluated or
 	// released yet.
-	Unjudged bool `json:",omitempty"`
+	Unevaluated bool `json:"Unjudged,omitempty"`
 	// Final is set if the job has ended permanently and cannot be continued. It gives the reason
 	// and tells the user what to do.
 	Final string `json:",omitempty"`

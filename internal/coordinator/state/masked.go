@@ -330,7 +330,7 @@ func (m maskedRules) close(c *choirv1.CloseRound) error {
 	for _, node := range record.LeftOut {
 		r.Count, r.Weight = r.Count-1, r.Weight-r.Accepted[node].Weight
 	}
-	m.j.Voids, m.j.Unjudged = 0, r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN
+	m.j.Voids, m.j.Unevaluated = 0, r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN
 	m.t.record(record)
 	return m.advance(own.Step, r.Count, "updates in counted groups")
 }

@@ -361,7 +361,7 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	}
 	if j.Began > 0 {
 		w.Uint(j.Began)
-		for _, window := range []review.Window{j.Plan.Train, j.Plan.Judge} {
+		for _, window := range []review.Window{j.Plan.Train, j.Plan.Validation} {
 			w.Int(window.At)
 			w.Uint(uint64(window.Newest))
 		}

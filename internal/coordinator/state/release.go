@@ -84,7 +84,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if j.Limits.Until != 0 {
 		t.recordDate(c.TimeMs)
 	}
-	j.Unjudged = false
+	j.Unevaluated = false
 	label := releaseLabel(spec)
 	if spec.EveryMs > 0 {
 		if err := checkTime(c.TimeMs); err != nil {
@@ -103,7 +103,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic, Label: label,
-		Train: j.Plan.Train, Judge: j.Plan.Judge, Personalise: spec.Personalise,
+		Train: j.Plan.Train, Validation: j.Plan.Validation, Personalise: spec.Personalise,
 		Encoders: EncoderBlobs(spec), Backtest: j.Backtest, ForDevices: j.Declared().Devices}
 	if t.tracksRunOutcomes() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs

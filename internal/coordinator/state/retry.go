@@ -170,7 +170,7 @@ func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	if !j.Ending.Interrupted {
 		return
 	}
-	spec.Rounds, j.Forgiven, j.Voids, j.Unjudged = 0, 0, 0, false
+	spec.Rounds, j.Forgiven, j.Voids, j.Unevaluated = 0, 0, 0, false
 	j.Ending.Interrupted = false
 	// Keep the model but discard the strategy's state. That state may have caused the failure,
 	// because its blob may be lost or its values may have diverged.

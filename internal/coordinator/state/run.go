@@ -87,7 +87,7 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	case !s.RunsByPlan(j):
 		err = fmt.Errorf("%w: a run plan is not allowed for a job that is private, uses public "+
 			"validation rows or has no schema", ErrFormat)
-	case !valid(p.Train) || !valid(p.Judge):
+	case !valid(p.Train) || !valid(p.Validation):
 		err = fmt.Errorf("%w: the run plan's window of recent rows is invalid; it needs a timestamp "+
 			"and a fraction of rows between 1 and 1000000 ppm", ErrFormat)
 	case p.Margin < -maxMargin || p.Margin > maxMargin || len(p.Why) > maxReasonBytes:
@@ -161,8 +161,9 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 	// Reset the strategy's state for the new run. Nodes reset their own part of that state when
 	// they see the new value of j.Began.
 	j.Strategy = Digest{}
-	record := &audit.RunPlanned{Job: j.Name, Began: began, Anew: p.FromScratch, Trial: p.Trial,
-		Train: audit.Window(p.Train), Judge: audit.Window(p.Judge), Margin: int64(p.Margin), Why: p.Why}
+	record := &audit.RunPlanned{Job: j.Name, Began: began, FromScratch: p.FromScratch, Trial: p.Trial,
+		Train: audit.Window(p.Train), Validation: audit.Window(p.Validation),
+		Margin: int64(p.Margin), Why: p.Why}
 	if p.FromScratch {
 		t.resetModel(j, spec)
 		record.Start = j.Model

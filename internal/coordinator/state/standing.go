@@ -28,10 +28,10 @@ func (r *Release) validationStanding(hasSchema bool) *choirv1.Standing {
 	e, out := r.Variants[0].Evaluation, &choirv1.Standing{}
 	why := baseline.WhyUnknown(r.MadeUp)
 	if r.IsBaskets() && e.Examples > 0 {
-		out.Metric, out.Baseline, why = scorecard.JudgeBaskets(e.Examples, e.Sums)
+		out.Metric, out.Baseline, why = scorecard.CompareBaskets(e.Examples, e.Sums)
 		out.Baskets = &choirv1.EvaluationSum{Examples: e.Examples, Sums: e.Sums}
 	} else if !r.MadeUp && e.primaryMetric(r.Task()) != task.Unknown {
-		out.Metric, out.Baseline, why = e.Baseline.Judge(r.Task(), e.Figures(r.Task()), e.Examples)
+		out.Metric, out.Baseline, why = e.Baseline.Compare(r.Task(), e.Figures(r.Task()), e.Examples)
 		out.Scorecard = e.Baseline.Scorecard.Message()
 		if out.Scorecard != nil && why.Is(reasons.TooFewEvaluated) {
 			out.Scorecard.Verdict = string(scorecard.TooFewRows)

@@ -210,9 +210,9 @@ type Release struct {
 
 	// Train selects the recent rows on which the model was trained. The zero value means all rows.
 	Train review.Window `json:",omitzero"`
-	// Judge selects the recent validation rows on which the model was evaluated. The zero value
+	// Validation selects the recent validation rows on which the model was evaluated. The zero value
 	// means all validation rows.
-	Judge review.Window `json:",omitzero"`
+	Validation review.Window `json:"Judge,omitzero"`
 	// Time is when a recurring job first released this model, in Unix milliseconds, or 0 if
 	// unknown.
 	Time int64 `json:",omitempty"`

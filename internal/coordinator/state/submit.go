@@ -26,7 +26,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := cmp.Or(checkRunnable(c.Spec, d, t.checksSpecContents()), checkTime(c.TimeMs)); err != nil {
 		return err
 	}
-	if err := d.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
+	if err := d.CheckEvaluable(c.Spec, len(c.Spec.Validation) > 0); err != nil {
 		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
 	}
 	if _, ok := t.Jobs[c.Spec.Name]; ok && !c.Update {

@@ -96,7 +96,7 @@ func (t *transition) consumeRound(
 			reasons.New(reasons.RoundVoid, r.Number, why))
 	case j.Voids >= spec.MaxAttempts:
 		t.fail(j, spec, c.TimeMs, reasons.New(reasons.RoundsVoid, j.Voids, r.Number, why))
-	case j.Unjudged:
+	case j.Unevaluated:
 		return t.stopEarly(j, spec, r)
 	case r.Number < spec.Rounds:
 	case spec.EveryMs > 0 && c.TimeMs > 0:
@@ -134,7 +134,7 @@ func (j *Job) voidNotes() []string {
 // to release, because its rounds were void.
 func (j *Job) hasOnlyVoidRounds(spec *choirv1.JobSpec) bool {
 	last := j.Current()
-	return last != nil && last.isVoid() && last.Number >= spec.Rounds && !j.Unjudged
+	return last != nil && last.isVoid() && last.Number >= spec.Rounds && !j.Unevaluated
 }
 
 func (r *Round) isVoid() bool { return r.Masks != nil && r.Masks.Void }

@@ -30,7 +30,7 @@ type nodeBody struct {
 	Reserved  uint32
 	NowMs     int64
 	Condition *choirv1.Condition // the node's last status report; nil if there is none
-	Concerns  []overview.Alert
+	Alerts    []overview.Alert
 	Models    []nodeModel
 	Tables    []tableRow
 	Note      string
@@ -69,7 +69,7 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 		Successor: successors(s)[name]}
 	var whole *choirv1.Overview
 	if source, ok := c.source.(conditionSource); ok && !member.Revoked {
-		b.Condition, b.Concerns, whole = source.Condition(ctx, s, name)
+		b.Condition, b.Alerts, whole = source.Condition(ctx, s, name)
 	}
 	now := c.now(s)
 	b.NowMs = now.UnixMilli()

@@ -17,12 +17,12 @@ type overviewSource interface {
 // overviewBody is the data for the home page: model metrics and alerts.
 type overviewBody struct {
 	overview.Summary
-	Critical    int   // number of critical alerts
-	ReleasedMs  int64 // time of the latest release of any model
-	ModelRows   []modelRow
-	ConcernRows []overview.Alert
+	Critical   int   // number of critical alerts
+	ReleasedMs int64 // time of the latest release of any model
+	ModelRows  []modelRow
+	AlertRows  []overview.Alert
 
-	ModelPager, ConcernPager pager
+	ModelPager, AlertPager pager
 }
 
 // home returns the overview page, or the cluster page if the source provides no overview.
@@ -33,8 +33,8 @@ func (c *console) home(r *http.Request, s *state.State) (view, error) {
 	}
 	o := source.Overview(r.Context(), s)
 	b := overviewBody{Summary: o,
-		ModelPager:   pageBy(r, "models", sectionRows, len(o.Models)),
-		ConcernPager: pageBy(r, "concerns", sectionRows, len(o.Alerts))}
+		ModelPager: pageBy(r, "models", sectionRows, len(o.Models)),
+		AlertPager: pageBy(r, "concerns", sectionRows, len(o.Alerts))}
 	for _, m := range pageSlice(b.ModelPager, o.Models) {
 		row := newModelRow(o, m)
 		row.Trend = trend(s, m.Job)
@@ -43,7 +43,7 @@ func (c *console) home(r *http.Request, s *state.State) (view, error) {
 	for _, m := range o.Models {
 		b.ReleasedMs = max(b.ReleasedMs, m.ReleasedMs)
 	}
-	b.ConcernRows = pageSlice(b.ConcernPager, o.Alerts)
+	b.AlertRows = pageSlice(b.AlertPager, o.Alerts)
 	for _, concern := range o.Concerns {
 		if concern.Critical {
 			b.Critical++

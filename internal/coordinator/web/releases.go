@@ -182,7 +182,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		body.Caveat = "These " + metricfmt.SyntheticNote
 	} else {
 		e := rel.Variants[0].Evaluation
-		body.Basis = rollout.DescribeEvaluationData(e.Nodes, e.Examples, !rel.Judge.All())
+		body.Basis = rollout.DescribeEvaluationData(e.Nodes, e.Examples, !rel.Validation.All())
 	}
 	nodes := c.statuses(r.Context(), s)
 	body.Fleet, body.Note = rollout.Groups(nodes, model), verifiedNote(nodes)

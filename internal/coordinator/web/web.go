@@ -100,8 +100,8 @@ type view struct {
 type layoutData struct {
 	Cluster, Self string
 	Tab, Title    string
-	// Doubt explains why the page may be out of date. It is empty if the state is current.
-	Doubt      string
+	// Staleness explains why the page may be out of date. It is empty if the state is current.
+	Staleness  string
 	Overview   bool // Overview is true if the Source provides the data for the overview page.
 	Follow     bool
 	FollowLink string // URL of the same page with auto-refresh toggled
@@ -208,7 +208,7 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 		f := layoutData{Cluster: s.Cluster, Self: c.self, Tab: v.tab, Title: v.title, Body: v.body}
 		_, f.Overview = c.source.(overviewSource)
 		if staleErr != nil {
-			f.Doubt = staleErr.Error()
+			f.Staleness = staleErr.Error()
 			w.Header().Set(Unconfirmed, "1")
 		}
 		f.setRefresh(r, w.Header())

@@ -35,7 +35,7 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 		if err = d.object(text); errors.Is(err, parse.ErrTooWide) {
 			err = fmt.Errorf("%s:%d: %w", d.name, f.Line, err)
 		} else if err != nil {
-			err = validate.NewBadRow(d.name, f.Line, validate.Fault{Err: err})
+			err = validate.NewBadRow(d.name, f.Line, validate.CellError{Err: err})
 		}
 		return f.Line, nil, err
 	})

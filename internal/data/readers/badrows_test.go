@@ -15,7 +15,7 @@ import (
 type faultLines []string
 
 func (l *faultLines) Take(b *validate.BadRow) error {
-	for _, f := range b.Faults() {
+	for _, f := range b.CellErrors() {
 		*l = append(*l, fmt.Sprintf("%d %s: %v", b.Line, f.Column, f.Err))
 	}
 	return nil

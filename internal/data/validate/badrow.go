@@ -14,7 +14,7 @@ type BadRow struct {
 	Part string // file that holds the row, if the input is a Parquet directory
 
 	// faults is a pointer rather than a slice, so that BadRow values can be compared with ==.
-	faults *[]Fault
+	faults *[]CellError
 }
 
 // BadRows receives bad rows.
@@ -23,22 +23,22 @@ type BadRows interface {
 	Take(*BadRow) error
 }
 
-// Faults returns all errors in the row. A row passed to BadRows.Take has at least one.
-func (b *BadRow) Faults() []Fault {
+// CellErrors returns all errors in the row. A row passed to BadRows.Take has at least one.
+func (b *BadRow) CellErrors() []CellError {
 	if b.faults == nil {
 		return nil
 	}
 	return *b.faults
 }
 
-// Fault is one error in a row.
-type Fault struct {
+// CellError is one error in a row.
+type CellError struct {
 	Column string // empty if the error applies to the whole row
 	Err    error  // never nil
 }
 
 // NewBadRow returns the error for a row of the named file. faults must not be empty.
-func NewBadRow(name string, line int, faults ...Fault) *BadRow {
+func NewBadRow(name string, line int, faults ...CellError) *BadRow {
 	err := faults[0].Err
 	if column := faults[0].Column; column != "" {
 		err = fmt.Errorf("column %s: %w", column, err)

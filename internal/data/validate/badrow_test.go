@@ -19,7 +19,7 @@ func (r *lineRecorder) Take(bad *BadRow) error {
 // skip passes n bad rows, starting at line 2, to limit until it returns an error.
 func skip(limit *BadRowLimit, n int) (skipped Skipped, err error) {
 	for line := 2; line < n+2 && err == nil; line++ {
-		bad := NewBadRow("f", line, Fault{Column: "x", Err: io.ErrShortBuffer})
+		bad := NewBadRow("f", line, CellError{Column: "x", Err: io.ErrShortBuffer})
 		err = limit.Add(bad, bad, &skipped)
 	}
 	return skipped, err

@@ -6,7 +6,7 @@
 //
 //	counts := counter.Scalars()                       // on each node
 //	b := baseline.Measure(schema, &evaluation, sum)  // on the leader; stored with the release
-//	metric, base, why := b.Judge(task, values, rows) // whenever the release is shown
+//	metric, base, why := b.Compare(task, values, rows) // whenever the release is shown
 package baseline
 
 import (

@@ -79,7 +79,7 @@ func (b *table) judge(t *testing.T) (own, base *choirv1.Figure, why *reasons.Rea
 	if err := Check(counts, 1); err != nil {
 		t.Fatal(err)
 	}
-	return Measure(b.schema, &e, counts).Judge(labelTask, task.Values(labelTask, &e), e.Examples)
+	return Measure(b.schema, &e, counts).Compare(labelTask, task.Values(labelTask, &e), e.Examples)
 }
 
 func near(f *choirv1.Figure, want, tolerance float64) bool {
@@ -255,7 +255,7 @@ func TestCountsOfOtherRowsLeaveTheBaselineUnknown(t *testing.T) {
 	}
 	for _, counts := range [][]int64{nil, {0, 0, 0, 0, 0}, {60, 60, 30, 20, 10}} {
 		b := Measure(s, e, counts)
-		_, base, why := b.Judge(task.ByKind(schemas.Category), []int64{900_000}, 100)
+		_, base, why := b.Compare(task.ByKind(schemas.Category), []int64{900_000}, 100)
 		if b.Message() != nil || base != nil || !why.Is(reasons.BaselineUnknown) {
 			t.Errorf("%v: %+v, %v", counts, b, why)
 		}

@@ -59,13 +59,13 @@ func TestTheStrongestBaselineIsChosenAfterSumming(t *testing.T) {
 	}
 	b := summed(t, s, cardOf(5, 9, 4, 1, 9, 9, 9, 9, 9, 9), cardOf(5, 9, 4, 9, 1, 9, 9, 9, 9, 9))
 	b.Metric = 99e6
-	own, base, why := b.Judge(task.ByKind(schemas.Numeric), []int64{1e6}, 200)
+	own, base, why := b.Compare(task.ByKind(schemas.Numeric), []int64{1e6}, 200)
 	if own.Millionths != 2_236_068 || base.Millionths != 2e6 ||
 		why.String() != "the model is not clearly better than the seasonal naive forecast on 200 rows" {
 		t.Errorf("%v against %v: %v", own, base, why)
 	}
 	b.Groups = 49
-	_, _, why = b.Judge(task.ByKind(schemas.Numeric), []int64{1e6}, 200)
+	_, _, why = b.Compare(task.ByKind(schemas.Numeric), []int64{1e6}, 200)
 	if !why.Is(reasons.TooFewEvaluated) {
 		t.Errorf("with 49 groups: %v", why)
 	}

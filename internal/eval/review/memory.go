@@ -6,7 +6,7 @@ type Memory struct {
 	Run // Run is the outcome of the latest run whose models were evaluated by enough nodes.
 
 	// ServedRows is the number of rows in the served release's training window, including rows that
-	// arrived after training. AnewRows is the value that ServedRows had when a model was last
+	// arrived after training. ScratchRows is the value that ServedRows had when a model was last
 	// trained from scratch.
 	ServedRows   int64 `json:",omitempty"`
 	ScratchRows  int64 `json:"AnewRows,omitempty"`

@@ -25,9 +25,9 @@ func (w Window) Message() *choirv1.RowWindow {
 // served model on all rows.
 type Plan struct {
 	Train Window `json:",omitzero"`
-	// Judge selects the validation rows that are used for early stopping and for deciding whether
-	// to release the model.
-	Judge Window `json:",omitzero"`
+	// Validation selects the validation rows that are used for early stopping and for deciding
+	// whether to release the model.
+	Validation Window `json:"Judge,omitzero"`
 	// FromScratch is true if the run trains from scratch. It then starts with a round that recomputes the
 	// column statistics.
 	FromScratch bool `json:"Anew,omitempty"`
@@ -51,6 +51,6 @@ func (p Plan) Message() *choirv1.RunPlan {
 	if p == (Plan{}) {
 		return nil
 	}
-	return &choirv1.RunPlan{Train: p.Train.Message(), Judge: p.Judge.Message(), Anew: p.FromScratch,
-		Trial: p.Trial, Margin: p.Margin, Why: p.Why}
+	return &choirv1.RunPlan{Train: p.Train.Message(), Judge: p.Validation.Message(),
+		Anew: p.FromScratch, Trial: p.Trial, Margin: p.Margin, Why: p.Why}
 }

@@ -55,9 +55,9 @@ const (
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
-		return Plan{Train: p.Train, Judge: p.Train}, due
+		return Plan{Train: p.Train, Validation: p.Train}, due
 	case due:
-		return Plan{Train: p.Train, Judge: p.validationWindow(p.Ended),
+		return Plan{Train: p.Train, Validation: p.validationWindow(p.Ended),
 			FromScratch: p.needsRetraining()}, true
 	case !p.Plan.Trial:
 		if plan, ok = p.statisticsTrial(now); !ok {
@@ -125,7 +125,7 @@ func (p Past) statisticsTrial(now int64) (Plan, bool) {
 	if column == "" {
 		what = "the rows"
 	}
-	return Plan{Train: p.Train, Judge: p.validationWindow(now), Margin: renewMargin,
+	return Plan{Train: p.Train, Validation: p.validationWindow(now), Margin: renewMargin,
 		Why: "the statistics no longer fit " + what}, true
 }
 
@@ -137,14 +137,14 @@ func (p Past) windowTrial(now int64) (Plan, bool) {
 	rows, w := p.Review.rowsUpTo(band), Window{now, BandEnd(band)}
 	switch {
 	case p.shrinksWindow(band) && (!p.Window.Lost || p.mayRetry(p.Window, rows)):
-		return Plan{Train: w, Judge: Window{now, BandEnd(p.bandAfterChange(band))},
+		return Plan{Train: w, Validation: Window{now, BandEnd(p.bandAfterChange(band))},
 			Margin: shrinkMargin,
 			Why:    fmt.Sprintf("the newest %d rows differ from older ones", rows)}, true
 	case 2*rows >= 3*used && p.mayRetry(p.Window, used):
 		if band == Bands-1 {
 			w = Window{}
 		}
-		return Plan{Train: w, Judge: p.validationWindow(now), Margin: widenMargin,
+		return Plan{Train: w, Validation: p.validationWindow(now), Margin: widenMargin,
 			Why: "older rows are like the newest ones"}, true
 	}
 	return Plan{}, false
@@ -214,7 +214,7 @@ func (p Past) lastChangePoint() int {
 //   - The number of new rows in the last run, multiplied by the number of runs since the trial.
 func (p Past) mayRetry(t Tried, rows int64) bool {
 	came := p.Review.rowsUpTo(Bands-1) - t.Rows
-	if p.Plan.Judge != (Window{}) {
+	if p.Plan.Validation != (Window{}) {
 		came = max(came, int64(t.Since)*p.Review.NewRows)
 	}
 	return t.Since >= maxRunsBetweenTrials || 5*came >= 2*rows

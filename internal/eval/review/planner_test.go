@@ -121,7 +121,8 @@ func TestAChangeOnDay180IsTriedWithinTwoRuns(t *testing.T) {
 			trial, since = w.day(600, 3, false), 1200
 		}
 		rows := float64(len(w.losses)) * float64(trial.Train.Newest) / 1e6
-		if !trial.FromScratch || trial.Judge.Newest > trial.Train.Newest || rows < since/2 || rows > since*2 {
+		if !trial.FromScratch || trial.Validation.Newest > trial.Train.Newest ||
+			rows < since/2 || rows > since*2 {
 			t.Errorf("seed %d: %+v has %.0f rows, want about %.0f", seed, trial, rows, since)
 		}
 	}
@@ -206,8 +207,8 @@ func changed(t *testing.T) *world {
 }
 
 func TestALostTrialDoesNotNarrowTheNextJudgingWindow(t *testing.T) {
-	if plan, _ := Next(changed(t).past, 1, true); plan.Judge.Newest < 124_000 {
-		t.Errorf("the next run is judged on %+v, want an eighth", plan.Judge)
+	if plan, _ := Next(changed(t).past, 1, true); plan.Validation.Newest < 124_000 {
+		t.Errorf("the next run is judged on %+v, want an eighth", plan.Validation)
 	}
 }
 
@@ -215,7 +216,7 @@ func TestALostTrialOfOneKindDoesNotHoldBackTheOther(t *testing.T) {
 	w := changed(t)
 	misfit := w.review(0)
 	misfit.CheckedRows, misfit.Columns = 4000, []Column{{Name: "km", Beyond: 500}}
-	w.run(Plan{Judge: Window{1, 125_000}}, misfit, false)
+	w.run(Plan{Validation: Window{1, 125_000}}, misfit, false)
 	if plan, ok := Next(w.past, 1, false); !ok || !plan.isStatisticsTrial() {
 		t.Errorf("after a lost window, misfit statistics give %+v", plan)
 	}
@@ -260,10 +261,10 @@ func TestRunsAfterAChangeAreEvaluatedWellWithinTheirWindow(t *testing.T) {
 	w := newWorld(1)
 	w.day(2000, 1, false)
 	trial := w.day(800, 50, true)
-	if !trial.Trial || trial.Judge.Newest >= trial.Train.Newest {
+	if !trial.Trial || trial.Validation.Newest >= trial.Train.Newest {
 		t.Errorf("the trial is %+v", trial)
 	}
-	if plan, _ := Next(w.past, 1, true); plan.Judge.Newest > plan.Train.Newest/2 {
+	if plan, _ := Next(w.past, 1, true); plan.Validation.Newest > plan.Train.Newest/2 {
 		t.Errorf("the next run is %+v", plan)
 	}
 }

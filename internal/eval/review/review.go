@@ -56,7 +56,7 @@ type Review struct {
 	// WindowRows is the number of rows in the range that the run trains on (Plan.Train).
 	WindowRows int64 `json:",omitempty"`
 	// NewRows is the number of rows that arrived after the run's validation rows were selected. The
-	// time of that selection is Plan.Judge.At.
+	// time of that selection is Plan.Validation.At.
 	NewRows int64 `json:",omitempty"`
 }
 

@@ -11,12 +11,12 @@ import (
 // minBaskets is the number of baskets or events that a slice needs to affect a verdict.
 const minBaskets = 50
 
-// JudgeBaskets compares a recommender with its baselines, given the totals of basket.Sum. `base` is
-// popularity on whole baskets. `why` is nil if the model beats popularity on some slice, and is not
-// clearly below a baseline on any. It need not beat buy-again, which is often the best prediction
-// of a whole basket but cannot recommend new items. The same holds for recently viewed items and
-// the purchase in an event log.
-func JudgeBaskets(baskets int64, sums []int64) (own, base *choirv1.Figure, why *reasons.Reason) {
+// CompareBaskets compares a recommender with its baselines, given the totals of basket.Sum. `base`
+// is popularity on whole baskets. `why` is nil if the model beats popularity on some slice, and is
+// not clearly below a baseline on any. It need not beat buy-again, which is often the best
+// prediction of a whole basket but cannot recommend new items. The same holds for recently viewed
+// items and the purchase in an event log.
+func CompareBaskets(baskets int64, sums []int64) (own, base *choirv1.Figure, why *reasons.Reason) {
 	log := LogOfSums(sums)
 	_, whole := log.Slices[0].Totals(baskets, sums)
 	mean := func(sum int64) *choirv1.Figure {
@@ -48,15 +48,15 @@ func JudgeBaskets(baskets int64, sums []int64) (own, base *choirv1.Figure, why *
 	return own, base, why
 }
 
-// BasketVerdict applies JudgeBaskets to the outcomes of all nodes.
+// BasketVerdict applies CompareBaskets to the outcomes of all nodes.
 func BasketVerdict(served []basket.Outcome) Verdict {
 	e := basket.Sum(served)
 	return BasketSumsVerdict(e.Examples, e.Sums)
 }
 
-// BasketSumsVerdict returns the verdict of JudgeBaskets.
+// BasketSumsVerdict returns the verdict of CompareBaskets.
 func BasketSumsVerdict(baskets int64, sums []int64) Verdict {
-	switch _, _, why := JudgeBaskets(baskets, sums); {
+	switch _, _, why := CompareBaskets(baskets, sums); {
 	case baskets < minBaskets:
 		return TooFewRows
 	case why != nil:
@@ -65,7 +65,7 @@ func BasketSumsVerdict(baskets int64, sums []int64) Verdict {
 	return Better
 }
 
-// IsBelowBaseline is the part of JudgeBaskets that needs only the means over whole baskets.
+// IsBelowBaseline is the part of CompareBaskets that needs only the means over whole baskets.
 func IsBelowBaseline(served, baseline float64, baskets int64) bool {
 	count := baskets * basket.SumUnit
 	return leads(int64(baseline*float64(count)), int64(served*float64(count)), count, 2)

@@ -43,7 +43,7 @@ func TestVerdictOnEvents(t *testing.T) {
 			"each visitor's recently viewed items on purchases"},
 	} {
 		e := basket.Sum(c.outcomes)
-		_, _, why := scorecard.JudgeBaskets(e.Examples, e.Sums)
+		_, _, why := scorecard.CompareBaskets(e.Examples, e.Sums)
 		if (why == nil) != (c.why == "") || !strings.Contains(why.String(), c.why) {
 			t.Errorf("%s: got %q, want %q", name, why, c.why)
 		}

@@ -47,9 +47,9 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// CheckJudged rejects a recurring private job if it has no data for comparing a new model with the
-// current release. The `validated` argument is true if the job has public validation rows.
-func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
+// CheckEvaluable rejects a recurring private job if it has no data for comparing a new model with
+// the current release. The `validated` argument is true if the job has public validation rows.
+func (d Declared) CheckEvaluable(spec *choirv1.JobSpec, validated bool) error {
 	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
 		return setting.Errorf("every", " requires validation rows in a private job, because the nodes "+
 			"cannot compare each new model with the release in use; set validation to a file of public "+

@@ -40,7 +40,7 @@ type Headline struct {
 // beat its baseline, it provides the value too, so that the value explains the verdict.
 func pickHeadline(results []Headline) *Headline {
 	h, judge := results[0], results[len(results)-1]
-	if i := slices.IndexFunc(results, Headline.canJudge); i >= 0 {
+	if i := slices.IndexFunc(results, Headline.isConclusive); i >= 0 {
 		judge = results[i]
 	}
 	if judge.Verdict == scorecard.NotBetter {
@@ -50,9 +50,9 @@ func pickHeadline(results []Headline) *Headline {
 	return &h
 }
 
-// canJudge counts an earlier release's failure until new rows clear it. A job that retrains after
-// each import would otherwise hide every failure on live rows.
-func (h Headline) canJudge() bool {
+// isConclusive counts an earlier release's failure until new rows clear it. A job that retrains
+// after each import would otherwise hide every failure on live rows.
+func (h Headline) isConclusive() bool {
 	return h.Verdict == scorecard.NotBetter || h.Verdict == scorecard.Better && h.EarlierRelease == 0
 }
 

@@ -182,7 +182,7 @@ func (r *builder) readJob(record audit.Record) {
 			r.add(&r.job(x.Job).Events, "continued training from release %d of model %s", x.Version, x.Model)
 		}
 	case *audit.RunPlanned:
-		if x.Anew {
+		if x.FromScratch {
 			r.add(&r.job(x.Job).Events, "restarted training from scratch at round %d and collected new "+
 				"statistics", x.Began)
 		}

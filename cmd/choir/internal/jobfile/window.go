@@ -28,7 +28,7 @@ func (s *Submission) checkWindow() error {
 			"imported twice would get a second privacy budget. Set key: true on the id column, both in "+
 			"the job's schema and on the nodes", table.Name)
 	}
-	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
+	return jobspec.Declare(s.Spec).CheckEvaluable(s.Spec, s.file.Validation != "")
 }
 
 // checkGroups rejects a private job that nodes would decline because their table has order numbers

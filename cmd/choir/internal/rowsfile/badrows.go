@@ -91,7 +91,7 @@ func (b fileBadRows) Take(bad *validate.BadRow) error {
 	if bad.Part != "" {
 		b.file = filepath.Join(b.file, bad.Part)
 	}
-	for _, cellErr := range bad.Faults() {
+	for _, cellErr := range bad.CellErrors() {
 		row := []string{report.Inert(b.file), strconv.Itoa(bad.Line), report.Inert(cellErr.Column),
 			report.Inert(cellErr.Err.Error())}
 		if err := b.out.Write(row); err != nil {

@@ -31,9 +31,9 @@ type rowReader struct {
 	badRows     validate.BadRowLimit
 	fields      fieldParser
 	checker     validate.Checker
-	faults      []validate.Fault // errors in the current row, collected if Config.Bad is set
-	labelCounts [2]int           // counts of false and true values of a boolean label
-	labelErr    error            // error for the first label that is neither false nor true
+	faults      []validate.CellError // errors in the current row, collected if Config.Bad is set
+	labelCounts [2]int               // counts of false and true values of a boolean label
+	labelErr    error                // error for the first label that is neither false nor true
 	skipped     validate.Skipped
 	// absent lists the schema columns that the current row lacks. Only a schema that sets Grow
 	// allows this.
@@ -316,7 +316,7 @@ func (f *rowReader) columnError(column string, err error) error {
 	}
 	err = hideCells(f.schema, err)
 	if f.fields.config.Bad != nil {
-		f.faults = append(f.faults, validate.Fault{Column: column, Err: err})
+		f.faults = append(f.faults, validate.CellError{Column: column, Err: err})
 		return nil
 	}
 	return fmt.Errorf("column %s: %w", column, err)
@@ -427,7 +427,7 @@ func (f *rowReader) badRow(line int, err error) error {
 	faults := f.faults
 	f.faults = nil
 	if err != nil {
-		faults = append(faults, validate.Fault{Err: err})
+		faults = append(faults, validate.CellError{Err: err})
 	}
 	if len(faults) == 0 {
 		return nil

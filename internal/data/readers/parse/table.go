@@ -307,7 +307,7 @@ func (t *Table) recordLine() int {
 
 func (t *Table) badRow(err error) error {
 	t.discardRow()
-	return validate.NewBadRow(t.name, t.Line, validate.Fault{Err: hideCells(t.searches, err)})
+	return validate.NewBadRow(t.name, t.Line, validate.CellError{Err: hideCells(t.searches, err)})
 }
 
 // wrapError adds the file, the line and the position to an error.
@@ -329,5 +329,5 @@ func (t *Table) wrapError(err error) error {
 			t.name, t.before+p.StartLine, p.Err, t.before+p.Line)
 	}
 	return validate.NewBadRow(t.name, t.before+p.Line,
-		validate.Fault{Err: fmt.Errorf("%w, at byte %d", p.Err, p.Column)})
+		validate.CellError{Err: fmt.Errorf("%w, at byte %d", p.Err, p.Column)})
 }

@@ -39,7 +39,7 @@ func (p Locator) Place(name string, line int) (file string, own int) {
 	return strings.TrimRight(name, `/\`) + "/" + part, own
 }
 
-func (p Locator) badRow(name string, line int, faults []validate.Fault) *validate.BadRow {
+func (p Locator) badRow(name string, line int, faults []validate.CellError) *validate.BadRow {
 	file, own := p.Place(name, line)
 	bad := validate.NewBadRow(file, own, faults...)
 	if p.folder != nil {

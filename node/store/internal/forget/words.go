@@ -78,7 +78,7 @@ func (w *Words) Note(row schemas.Row) {
 	}
 }
 
-// AssumeAllUsed limits the search to the entries that Doubt names afterwards.
+// AssumeAllUsed limits the search to the entries that MarkUnused names afterwards.
 func (w *Words) AssumeAllUsed() {
 	for _, l := range w.lists {
 		l.used = slices.Repeat([]bool{true}, len(l.used))
@@ -86,8 +86,8 @@ func (w *Words) AssumeAllUsed() {
 	w.unused = 0
 }
 
-// Doubt marks the vocabulary entries of a row that is being removed as unused.
-func (w *Words) Doubt(row schemas.Row) {
+// MarkUnused marks the vocabulary entries of a row that is being removed as unused.
+func (w *Words) MarkUnused(row schemas.Row) {
 	for _, l := range w.lists {
 		for _, at := range l.places {
 			if i := row[at] - l.first; i >= 0 && int(i) < len(l.used) && l.used[int(i)] &&

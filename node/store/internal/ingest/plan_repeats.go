@@ -113,7 +113,7 @@ func (s *pass) judge(
 			return err
 		}
 	}
-	verdicts, err := finder.Judge()
+	verdicts, err := finder.Compare()
 	for i, v := range verdicts {
 		// A row that has an id now is very unlikely to equal a stored row by chance if no row does.
 		if v.Overlaps || v.Distinct && s.layout.Kind().HasID() {

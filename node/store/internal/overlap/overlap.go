@@ -89,8 +89,8 @@ type Verdict struct {
 	Ambiguous bool
 }
 
-// Judge compares the file with each import, and returns one Verdict per import.
-func (f *Finder) Judge() ([]Verdict, error) {
+// Compare compares the file with each import, and returns one Verdict per import.
+func (f *Finder) Compare() ([]Verdict, error) {
 	rows, err := f.count(f.rows)
 	if err != nil {
 		return nil, err

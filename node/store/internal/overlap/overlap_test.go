@@ -30,7 +30,7 @@ func finder(t *testing.T, file []uint64, imports ...[]uint64) *Finder {
 }
 
 func judged(t *testing.T, file, imported []uint64) Verdict {
-	verdicts, err := finder(t, file, imported).Judge()
+	verdicts, err := finder(t, file, imported).Compare()
 	if err != nil {
 		t.Fatal(err)
 	}

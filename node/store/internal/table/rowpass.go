@@ -214,7 +214,7 @@ func (tx *Tx) DestroyAt(
 		for i := range rows.Meta {
 			if gone(place, i) {
 				rows.Meta[i].Hidden |= HiddenObsolete
-				words.Doubt(rows.Row(i))
+				words.MarkUnused(rows.Row(i))
 			}
 		}
 		if err := tx.Hide(&rows); err != nil {

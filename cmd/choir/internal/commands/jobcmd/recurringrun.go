@@ -48,7 +48,7 @@ type windowView struct {
 // a job that runs only once.
 func newRunView(s *choirv1.JobStatus) *runView {
 	p := review.PlanOf(s.Plan)
-	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Judge),
+	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Validation),
 		FromScratch: p.FromScratch,
 		Trial:       p.Trial, Lost: slices.Contains(s.Notes, review.TrialLost), Failed: s.FailedRuns}
 	if p.Why != review.Due {

@@ -35,7 +35,7 @@ import (
 var reportHTML string
 
 // report is the page of --report. It must not show the parts of the status that can quote rows,
-// such as Fit, SharedErrors, the tables' Doubts, and an erasure's Owner, Reason and Failure.
+// such as Fit, SharedErrors, the tables' warnings, and an erasure's Owner, Reason and Failure.
 type report struct {
 	*node.Status
 	Now    time.Time

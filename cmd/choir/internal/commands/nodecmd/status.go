@@ -308,9 +308,9 @@ func (c *statusCommand) printLocalEvaluations(t *cli.Terminal, s *node.Status) {
 		if details && w.Later != nil {
 			fmt.Fprintf(t.Out, "%s: %s\n", w.Model, w.Later)
 		}
-		if w.Unjudged != "" {
+		if w.NotEvaluated != "" {
 			fmt.Fprintf(t.Out, "installs releases of %s without first comparing their quality: %s\n",
-				w.Model, w.Unjudged)
+				w.Model, w.NotEvaluated)
 		}
 		if w.Refused != nil {
 			fmt.Fprintf(t.Out, "does not serve release %d of %s: %s\n", w.Refused.Release, w.Model,

@@ -122,7 +122,7 @@ func (b *batcher) addValidRow(line int, row schemas.Row) error {
 		shop := b.file.CellText(b.schema, r.column)
 		if r.nodes[shop] == "" {
 			return b.Take(validate.NewBadRow(b.name, line,
-				validate.Fault{Err: fmt.Errorf("%s is %.60q: %s", r.column, shop, r.refusal)}))
+				validate.CellError{Err: fmt.Errorf("%s is %.60q: %s", r.column, shop, r.refusal)}))
 		}
 		b.next.nodes = append(b.next.nodes, r.nodes[shop])
 	}
@@ -150,7 +150,7 @@ func (b *batcher) Take(bad *validate.BadRow) error {
 		fmt.Fprintf(b.t.Err, "no prediction: %s\n", format.ShowBidi([]byte(bad.Error())))
 	}
 	var reasons []string
-	for _, f := range bad.Faults() {
+	for _, f := range bad.CellErrors() {
 		if f.Column == "" {
 			reasons = append(reasons, f.Err.Error())
 		} else {

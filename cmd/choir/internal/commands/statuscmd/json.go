@@ -21,7 +21,7 @@ type overviewView struct {
 	Devices    uint32      `json:"devices,omitempty"`
 	Online     uint32      `json:"devices_online,omitempty"`
 	Models     []modelView `json:"models"`
-	Concerns   []alertView `json:"concerns"`
+	Alerts     []alertView `json:"concerns"`
 	BlindSpots []string    `json:"blind_spots"`
 }
 
@@ -85,7 +85,7 @@ func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 		v.Models = append(v.Models, newModelView(m))
 	}
 	for _, c := range o.Concerns {
-		v.Concerns = append(v.Concerns, alertView{c.Kind, c.Critical, c.Text, c.Cure, c.Model, c.Job,
+		v.Alerts = append(v.Alerts, alertView{c.Kind, c.Critical, c.Text, c.Cure, c.Model, c.Job,
 			append([]string{}, c.Nodes...), c.NodeCount, c.Jobs})
 	}
 	return v

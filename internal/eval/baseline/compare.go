@@ -21,13 +21,13 @@ const (
 	zScore = 3
 )
 
-// Judge compares a model with its baseline. `values` holds the model's metrics on the given number
-// of rows (see task.Values), and its first element must be known. Judge returns the metric that
+// Compare compares a model with its baseline. `values` holds the model's metrics on the given
+// number of rows (see task.Values), and its first element must be known. It returns the metric that
 // shows the result, for the model and for the baseline. The latter is nil if it is unknown.
 //
 // `why` is nil if the model is clearly better. The scorecard decides, if there is one. A pooled
 // lead must be significant, with each group as one row, and large enough for eval.Chance.Beaten.
-func (b Metrics) Judge(
+func (b Metrics) Compare(
 	t task.Task, values []int64, rows int64,
 ) (own, base *choirv1.Figure, why *reasons.Reason) {
 	metrics := t.Figures()
