@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
@@ -51,11 +52,13 @@ func (a *assessor) checkJob(j *state.Job) {
 	if j.State == state.JobPaused && j.PausedForProtection && !a.isSuperseded(j, spec.Model) {
 		fix := advice.New("submit a job with the stronger protection under a new name; or undo the ",
 			"change to the job file and run ", advice.Choir("job resume JOB", j.Name))
-		if j.Update != nil {
+		text := "was paused because its job file required stronger privacy protection than the job has"
+		// Only stronger secure aggregation can be added by an update.
+		if j.Update != nil && strengthensMasks(j) {
+			text = "is paused, and its update to stronger secure aggregation has not taken effect"
 			fix = advice.New("the job's update waits ", s.WhyUpdateWaits(j))
 		}
-		add(overview.Stalled, "is paused because its job file requires stronger privacy protection "+
-			"than the job has", fix)
+		add(overview.Stalled, text, fix)
 	}
 	if j.State != state.JobRunning || j.Stopping {
 		return
@@ -95,6 +98,12 @@ func (a *assessor) checkJob(j *state.Job) {
 		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
 			advice.New("if the values are correct, ", a.mergeHint(j, j.Shareable...)))
 	}
+}
+
+// strengthensMasks reports whether a job's pending update enables secure aggregation or raises one
+// of its thresholds.
+func strengthensMasks(j *state.Job) bool {
+	return jobspec.Declare(j.Update.MustSpec()).Masks.LeastSum() > j.Declared().Masks.LeastSum()
 }
 
 func stopCommand(j *state.Job) advice.Text { return advice.Choir("job stop JOB", j.Name) }

@@ -314,6 +314,11 @@ func TestAlerts(t *testing.T) {
 				n.Condition.Models[0].Release = 1
 			}
 		},
+		"* stalled: *was paused because its job file required* → submit a job*": func(w *world) {
+			w.job.State = state.JobPaused
+			w.job.PausedForProtection = true
+			w.job.Update = &state.Update{Spec: w.job.Spec} // it adds no protection
+		},
 		"warning baseline: release 2 of buy: *not clearly better*900 rows in 300 groups": func(w *world) {
 			w.validated(580_000, 300)
 		},
