@@ -69,7 +69,10 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	was.Protocol = max(was.Protocol, protocol.Floor)
 	now.Protocol = max(now.Protocol, protocol.Floor)
 	var all changeList
-	all.compare("", reflect.ValueOf(was), reflect.ValueOf(now))
+	for _, f := range differingFields("", reflect.ValueOf(was), reflect.ValueOf(now)) {
+		all.add(f.key, "from "+was.formatSetting(f.key, f.usual, f.was)+" to "+
+			now.formatSetting(f.key, f.usual, f.now))
+	}
 	if was.BoundsCounts() && !was.BoundedCounts && now.BoundedCounts {
 		all.add("protocol", "each device's counts are now bounded")
 	}
@@ -82,22 +85,37 @@ func (c *changeList) add(key, how string) {
 	*c = append(*c, &choirv1.JobChange{Key: key, How: how})
 }
 
-// compare takes the old and new versions of one section of the settings, and adds a change for each
-// key that differs. prefix is the section's path followed by a dot, or empty at the top level.
+// compare adds a change for each key that differs between two versions of a part of a schema.
 func (c *changeList) compare(prefix string, was, now reflect.Value) {
+	for _, f := range differingFields(prefix, was, now) {
+		c.add(f.key, formatChange(f.was.Interface(), f.now.Interface()))
+	}
+}
+
+// fieldChange holds the old and new values of a key.
+type fieldChange struct {
+	key      string
+	usual    string // the default in the field's "usual" tag
+	was, now reflect.Value
+}
+
+// differingFields lists the keys that differ between the old and new versions of a section. prefix
+// is the section's path followed by a dot, or empty at the top level.
+func differingFields(prefix string, was, now reflect.Value) (all []fieldChange) {
 	for i := range was.NumField() {
 		field, a, b := was.Type().Field(i), was.Field(i), now.Field(i)
 		key, _, _ := strings.Cut(cmp.Or(field.Tag.Get("yaml"), field.Tag.Get("json")), ",")
 		switch {
 		case !field.IsExported() || key == "-" || reflect.DeepEqual(a.Interface(), b.Interface()):
 		case field.Anonymous:
-			c.compare(prefix, a, b)
+			all = append(all, differingFields(prefix, a, b)...)
 		case a.Kind() == reflect.Struct:
-			c.compare(prefix+key+".", a, b)
+			all = append(all, differingFields(prefix+key+".", a, b)...)
 		default:
-			c.add(prefix+key, formatChange(a.Interface(), b.Interface()))
+			all = append(all, fieldChange{prefix + key, field.Tag.Get("usual"), a, b})
 		}
 	}
+	return all
 }
 
 func formatChange(was, now any) string {
@@ -112,8 +130,7 @@ func formatValue(value any) string {
 	v := reflect.ValueOf(value)
 	switch v.Kind() {
 	case reflect.String, reflect.Slice, reflect.Map, reflect.Pointer,
-		// For an integer setting such as `epochs`, 0 means that it is not set. Show that as "none"
-		// too.
+		// For a column's integer, such as `length`, 0 means that it is not set.
 		reflect.Int:
 		if v.IsZero() {
 			return "none"

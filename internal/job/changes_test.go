@@ -45,7 +45,7 @@ func TestChangesOfKeysThatAFileLeftOut(t *testing.T) {
 	now := proto.CloneOf(was)
 	now.DurationMs, now.LongestMs, now.Algorithm = 1000, 0, algorithm(2)
 	all, err := Changes(was, now)
-	if err != nil || len(all) != 2 || all[0].How != "from none to 2" ||
+	if err != nil || len(all) != 2 || all[0].How != "from the default (1) to 2" ||
 		all[1].How != "from up to 2h0m0s to 1s" {
 		t.Errorf("%v, %v", all, err)
 	}
