@@ -173,6 +173,7 @@ func (c *Coordinator) addUpdate(
 		return
 	}
 	out.PendingSpec = j.Update.MustSpec()
+	out.PendingKeys = j.Update.Keys
 	var err error
 	if out.Update, err = c.rounds.DescribeUpdate(ctx, s, j); err != nil {
 		out.Notes = append(out.Notes, "the job has a pending update: "+err.Error())

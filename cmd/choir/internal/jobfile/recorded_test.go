@@ -61,10 +61,9 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 		if err != nil {
 			t.Fatalf("case %d: %v", i, err)
 		}
-		if s.Spec.Start != nil { // the coordinator keeps these
-			update.Spec.Start = s.Spec.Start
-			update.Spec.Protocol = s.Spec.Protocol
-		}
+		// The coordinator keeps these.
+		update.Spec.Start = s.Spec.Start
+		update.Spec.Protocol = s.Spec.Protocol
 		if !proto.Equal(update.Spec, s.Spec) {
 			t.Errorf("case %d: an update has %v", i, update.Spec)
 		}

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -84,6 +85,9 @@ func (s *Submission) Replace(
 		return nil, usererr.WithHint(fmt.Errorf("only recurring jobs can be updated, and job %s is not "+
 			"one", present.Name), "submit a job with a different name, and set model: "+s.Spec.Model)
 	}
+	if err := requireUpdates(ctx, f); err != nil {
+		return nil, err
+	}
 	if err := s.resolveUpdate(ctx, f, present, stderr); err != nil {
 		return nil, client.Explain(err)
 	}
@@ -107,6 +111,12 @@ func (s *Submission) Replace(
 	return reply, nil
 }
 
+// requireUpdates refuses a job update during an upgrade. Older coordinators store no keys, and
+// would take an unchanged job file for an update.
+func requireUpdates(ctx context.Context, f *client.Federation) error {
+	return f.Require(ctx, protocol.JobKeys, "a job update")
+}
+
 // SendUpdate lists the nodes that a job update would exclude, and then sends the update.
 func (s *Submission) SendUpdate(
 	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, stderr io.Writer,
@@ -122,6 +132,7 @@ func (s *Submission) SendUpdate(
 		return nil, client.JobError(present.Name, err)
 	}
 	client.PrintWarnings(stderr, reply.Warnings)
+	s.noteReplacement(present.Update, reply.Update, stderr)
 	return reply, nil
 }
 

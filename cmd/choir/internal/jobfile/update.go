@@ -1,7 +1,7 @@
 package jobfile
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -50,17 +50,36 @@ var dependencies = []struct{ changed, reset []string }{
 func (s *Submission) resolveUpdate(
 	ctx context.Context, to Federation, present *choirv1.JobStatus, stderr io.Writer,
 ) error {
+	pending := s.repeatedUpdate(ctx, to, present)
+	kept, err := s.applyTo(ctx, to, cmp.Or(pending, present), stderr)
+	if pending != nil {
+		s.Keys = nil // the update stays without keys, so that the file repeats it next time too
+	}
+	if len(kept) > 0 {
+		fmt.Fprintf(stderr, "choir: note: the job keeps its values of these keys, which the file omits "+
+			"and for which a new job would get others: %s; to change one, set it in the file\n",
+			strings.Join(kept, ", "))
+	}
+	return err
+}
+
+// applyTo sets s.Spec to the result of applying the file to the job `present`. It returns the keys
+// that keep values other than a new job's.
+func (s *Submission) applyTo(
+	ctx context.Context, to Federation, present *choirv1.JobStatus, stderr io.Writer,
+) ([]string, error) {
 	stored, err := job.FromSpec(present.Spec)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	schema, err := to.JobSchema(ctx, present.Spec)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	keptMasks := s.keepMasks(stored)
 	fresh, err := s.describeAsNew(ctx, to, present.Spec, stderr)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// A job that was submitted without bounds on its devices' counts gets them on request.
 	if stored.BoundsCounts() && !stored.BoundedCounts && s.file.Protocol < protocol.Floor {
@@ -68,30 +87,27 @@ func (s *Submission) resolveUpdate(
 	}
 	table, err := tablespec.Parse(present.TableSettings)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	kept := s.keptKeys(stored, fresh, present.Keys, s.changesModel(schema, table.Merged))
 	if kept, err = s.keep(stored, fresh, kept); err != nil {
-		return err
+		return nil, err
 	}
-	// The coordinator sets a job's starting release itself, and the file cannot change it.
-	kept = slices.DeleteFunc(kept, func(key string) bool { return within(key, []string{"start"}) })
-	if len(kept) > 0 {
-		fmt.Fprintf(stderr, "choir: note: the job keeps its values of these keys, which the file omits "+
-			"and for which a new job would get others: %s; to change one, set it in the file\n",
-			strings.Join(kept, ", "))
+	next := withKeys(fresh, stored, kept)
+	if err := s.checkRemovedProtection(stored, next, present.Keys); err != nil {
+		return nil, err
 	}
 	// A time limit that the job had as a fixed one stays fixed.
 	if present.Spec.LongestMs == 0 && s.Spec.DurationMs == present.Spec.DurationMs &&
 		!slices.Contains(present.Keys, "duration") {
 		s.FitDuration = false
 	}
-	changes, err := job.SettingsChanges(present.Spec, s.Spec)
-	if len(changes) == 0 && (schema == nil || bytes.Equal(schema.Encode(), s.Spec.Schema)) {
-		s.Spec.Protocol = present.Spec.Protocol
-	}
-	return err
+	return slices.DeleteFunc(append(keptMasks, kept...), isStart), nil
 }
+
+// isStart reports whether a key is that of the job's starting release. The coordinator sets the
+// release itself, and a job update cannot change it.
+func isStart(key string) bool { return key == "start" }
 
 // describeAsNew returns the settings that the file would give a new job with the model of the job
 // `present`.

@@ -38,7 +38,8 @@ type updateCommand struct {
 func (updateCommand) Help() string {
 	return `A key that the file sets gets its value, a key that was removed from the file gets today's
 default, and the rest stay. Defaults that depend on a changed key, such as the architecture, are
-chosen again. The command prints the changes.
+chosen again. A masked job stays masked if the file omits privacy.updates. The command prints the
+changes.
 
 A run in progress finishes with its old settings. A second update replaces a pending one. To
 withdraw a pending update, pass the job's current file. Once an officer has approved an update that

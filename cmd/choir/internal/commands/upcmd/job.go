@@ -260,6 +260,8 @@ func (j *folderJob) update(
 	}
 	if len(reply.Update.GetChanges()) > 0 {
 		j.printf("updated job %s; these changes apply from its next run:", to.Name)
+	} else if to.Update != nil {
+		j.printf("job %s keeps its settings; its pending update was withdrawn", to.Name)
 	}
 	for _, c := range reply.Update.GetChanges() {
 		j.printf("  %s", format.OneLine(c.Key+": "+format.ShortDurations(c.How)))
