@@ -136,6 +136,8 @@ func (w *world) guess(weight uint32) {
 		m := n.Condition.Models[0]
 		for i := range m.Values {
 			m.Values[i], m.Weights[i] = .5, weight
+			m.Cards = append(m.Cards, &choirv1.LiveCard{Day: m.Days[i], First: []float32{.5, .5},
+				Second: []float32{.2, .2}})
 		}
 	}
 }
@@ -318,6 +320,11 @@ func TestAlerts(t *testing.T) {
 			for _, n := range w.Nodes {
 				n.Condition.Models[0].Release = 1
 			}
+		},
+		"* stalled: *was paused because its job file required* → submit a job*": func(w *world) {
+			w.job.State = state.JobPaused
+			w.job.PausedForProtection = true
+			w.job.Update = &state.Update{Spec: w.job.Spec} // it adds no protection
 		},
 		"warning baseline: release 2 of buy: *not clearly better*900 rows in 300 groups": func(w *world) {
 			w.validated(580_000, 300)

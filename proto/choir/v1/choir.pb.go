@@ -10658,6 +10658,7 @@ type JobStatus struct {
 	TableSettings   []byte            `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"`       // set only by GetJob; see SubmitJobRequest.table_settings
 	Keys            []string          `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`                                              // of spec; set only by GetJob; see SubmitJobRequest.keys
 	PendingSpec     *JobSpec          `protobuf:"bytes,201,opt,name=pending_spec,json=pendingSpec,proto3" json:"pending_spec,omitempty"`             // set only by GetJob; the specification in the pending job update
+	PendingKeys     []string          `protobuf:"bytes,401,rep,name=pending_keys,json=pendingKeys,proto3" json:"pending_keys,omitempty"`             // of pending_spec; set only by GetJob
 	Update          *JobUpdate        `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending job update; set only by GetJob, for a recurring job
 	Personalise     bool              `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // see JobSpec.personalise; not set in a list of jobs
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // set only by GetJob, and only for operators
@@ -10957,6 +10958,13 @@ func (x *JobStatus) GetKeys() []string {
 func (x *JobStatus) GetPendingSpec() *JobSpec {
 	if x != nil {
 		return x.PendingSpec
+	}
+	return nil
+}
+
+func (x *JobStatus) GetPendingKeys() []string {
+	if x != nil {
+		return x.PendingKeys
 	}
 	return nil
 }
@@ -11649,9 +11657,7 @@ func (x *GroupStatus) GetHeaviestLeft() bool {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                 // respond even if no leader confirms that the status is up to date
-	OlderNodes    bool                   `protobuf:"varint,2,opt,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"` // also return StatusReply.older_nodes
-	OlderThan     uint32                 `protobuf:"varint,3,opt,name=older_than,json=olderThan,proto3" json:"older_than,omitempty"`    // older_nodes lists nodes below this protocol version; 0 means the newest
+	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // respond even if no leader confirms that the status is up to date
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11693,20 +11699,6 @@ func (x *StatusRequest) GetUnconfirmed() bool {
 	return false
 }
 
-func (x *StatusRequest) GetOlderNodes() bool {
-	if x != nil {
-		return x.OlderNodes
-	}
-	return false
-}
-
-func (x *StatusRequest) GetOlderThan() uint32 {
-	if x != nil {
-		return x.OlderThan
-	}
-	return 0
-}
-
 type StatusReply struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Cluster  string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -11724,13 +11716,9 @@ type StatusReply struct {
 	Protocol    uint32   `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"` // protocol version that all coordinators have agreed on
 	// Number of entries in this coordinator's log that cannot be applied until a majority of the
 	// coordinators is running.
-	Unread uint64 `protobuf:"varint,12,opt,name=unread,proto3" json:"unread,omitempty"`
-	// Up to 3 nodes, present or not, that are not known to support the protocol version in
-	// StatusRequest.older_than. The older_count field holds their total number.
-	OlderNodes    []string `protobuf:"bytes,13,rep,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"`
-	OlderCount    uint32   `protobuf:"varint,14,opt,name=older_count,json=olderCount,proto3" json:"older_count,omitempty"`
-	Devices       uint32   `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
-	DevicesOnline uint32   `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
+	Unread        uint64 `protobuf:"varint,12,opt,name=unread,proto3" json:"unread,omitempty"`
+	Devices       uint32 `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
+	DevicesOnline uint32 `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11845,20 +11833,6 @@ func (x *StatusReply) GetProtocol() uint32 {
 func (x *StatusReply) GetUnread() uint64 {
 	if x != nil {
 		return x.Unread
-	}
-	return 0
-}
-
-func (x *StatusReply) GetOlderNodes() []string {
-	if x != nil {
-		return x.OlderNodes
-	}
-	return nil
-}
-
-func (x *StatusReply) GetOlderCount() uint32 {
-	if x != nil {
-		return x.OlderCount
 	}
 	return 0
 }
@@ -22112,7 +22086,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
 	"\achanges\x18\x04 \x01(\bR\achanges\x12\x13\n" +
-	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\x87\r\n" +
+	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xab\r\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -22158,7 +22132,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12&\n" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x13\n" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x125\n" +
-	"\fpending_spec\x18\xc9\x01 \x01(\v2\x11.choir.v1.JobSpecR\vpendingSpec\x12+\n" +
+	"\fpending_spec\x18\xc9\x01 \x01(\v2\x11.choir.v1.JobSpecR\vpendingSpec\x12\"\n" +
+	"\fpending_keys\x18\x91\x03 \x03(\tR\vpendingKeys\x12+\n" +
 	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12D\n" +
 	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x12&\n" +
@@ -22240,13 +22215,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tsurvivors\x18\x06 \x01(\rR\tsurvivors\x12\x18\n" +
 	"\acounted\x18\a \x01(\bR\acounted\x12%\n" +
 	"\x05share\x18F \x01(\v2\x0f.choir.v1.ShareR\x05share\x12#\n" +
-	"\rheaviest_left\x18G \x01(\bR\fheaviestLeft\"q\n" +
+	"\rheaviest_left\x18G \x01(\bR\fheaviestLeft\"=\n" +
 	"\rStatusRequest\x12 \n" +
-	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\x12\x1f\n" +
-	"\volder_nodes\x18\x02 \x01(\bR\n" +
-	"olderNodes\x12\x1d\n" +
-	"\n" +
-	"older_than\x18\x03 \x01(\rR\tolderThan\"\xdd\x03\n" +
+	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmedJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"\xa7\x03\n" +
 	"\vStatusReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x12\n" +
@@ -22260,13 +22231,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04root\x18\n" +
 	" \x01(\fR\x04root\x12\x1a\n" +
 	"\bprotocol\x18\v \x01(\rR\bprotocol\x12\x16\n" +
-	"\x06unread\x18\f \x01(\x04R\x06unread\x12\x1f\n" +
-	"\volder_nodes\x18\r \x03(\tR\n" +
-	"olderNodes\x12\x1f\n" +
-	"\volder_count\x18\x0e \x01(\rR\n" +
-	"olderCount\x12\x19\n" +
+	"\x06unread\x18\f \x01(\x04R\x06unread\x12\x19\n" +
 	"\adevices\x18\xe6\x01 \x01(\rR\adevices\x12&\n" +
-	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\"\x8f\x02\n" +
+	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnlineJ\x04\b\r\x10\x0eJ\x04\b\x0e\x10\x0f\"\x8f\x02\n" +
 	"\rReplicaStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +

@@ -86,7 +86,7 @@ type Federation struct {
 	Name            string
 	Credential      *seal.Credential
 	unresponsive    sync.Map       // addresses that have failed to respond during this command
-	floorChecked    atomic.Bool    // checkFloor has found no reason to refuse the coordinators
+	floorChecked    atomic.Bool    // the federation is known to have adopted protocol.Floor
 	Reader          advice.Context // completes the commands that are printed as advice
 	Dial            rpc.Dialer     // nil means TCP
 }
