@@ -25,9 +25,7 @@ func (n *Node) alerts() []Alert {
 	if fork, ok := n.witness.ForkAlert(); ok {
 		all = append(all, fork)
 	}
-	if text := n.damage(); text != "" {
-		all = append(all, Alert{Code: overview.Damage, Text: text})
-	}
+	all = append(all, n.damageAlerts()...)
 	all = append(all, n.budget.restores.Alerts()...)
 	if _, low := n.freeDisk(); low {
 		all = append(all, alerts.LowDisk())

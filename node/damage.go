@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/advice"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
@@ -26,7 +28,11 @@ func (n *Node) damages() []*refusal.Error {
 	all := []*refusal.Error{n.id.LostTrust(), n.witness.Loss(), n.orders.Behind(),
 		n.lostTombstones(), n.trainer.Ledger.Loss()}
 	if text := n.tables.Damage(); text != "" {
-		all = append(all, refusal.New(text, reasons.DataDamaged))
+		rows := refusal.New(text, reasons.DataDamaged)
+		rows.Cause = "stored rows are damaged"
+		rows.Fix = advice.New("run ", advice.Choir("data list"), " to see which; ",
+			advice.Choir("data repair"), " recovers the undamaged rows")
+		all = append(all, rows)
 	}
 	if err := n.trainer.Records.Loss(); err != nil {
 		all = append(all, refusal.New(err.Error(), reasons.LostMaskRecord))
@@ -44,6 +50,14 @@ func (n *Node) damage() string {
 	return strings.Join(texts, ". Also, ")
 }
 
+// damageAlerts returns an alert for each kind of unrepaired file damage.
+func (n *Node) damageAlerts() (all []Alert) {
+	for _, d := range n.damages() {
+		all = append(all, Alert{Code: overview.Damage, Text: cmp.Or(d.Cause, d.Text)}.WithFix(d.Fix))
+	}
+	return all
+}
+
 // publicDamage returns the message that the coordinators receive about the node's most serious file
 // damage. It returns "" if nothing is damaged.
 func (n *Node) publicDamage() string {
@@ -58,7 +72,12 @@ func (n *Node) publicDamage() string {
 // reveal that this node has erased a customer.
 func (n *Node) lostTombstones() *refusal.Error {
 	if err := n.tables.LostTombstones(); err != nil {
-		return refusal.New(err.Error(), reasons.DataDamaged)
+		lost := refusal.New(err.Error(), reasons.DataDamaged)
+		lost.Cause = "the node has lost its list of erased customers, and neither accepts rows nor trains"
+		lost.Fix = advice.New("stop the node, remove the files that ", advice.Choir("node status"),
+			" names, run ", advice.Choir("data erase --owner CUSTOMER"),
+			" for each customer who was erased on this node, then start the node")
+		return lost
 	}
 	return nil
 }

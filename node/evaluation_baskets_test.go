@@ -219,7 +219,7 @@ func TestSeasonalBasketsAreNotDrift(t *testing.T) {
 		g.trainer.Columns.Follow(t.Context(),
 			columncheck.Job{Name: "item", Model: "item", Schema: g.schema(100), Baskets: true}, nil)
 		lines := g.trainer.Columns.Findings(t.Context())[0].Lines()
-		if len(lines) != 1 || !strings.Contains(lines[0], "lacks the new items") {
+		if len(lines) != 1 || !strings.Contains(lines[0].String(), "lacks the new items") {
 			t.Error(lines)
 		}
 	})

@@ -45,6 +45,7 @@ var (
 var adviceSources = regexp.MustCompile(
 	`/(monitor|alerts|overview|oversight|restores|rollout|schemafit|web)/[^/]*\.go$|/web/files/|` +
 		`/nodecmd/(report\.html|schemachanges\.go)$|/livemetrics/alerts\.go$|` +
+		`/node/damage\.go$|/columncheck/findings\.go$|/table/rowwarnings\.go$|` +
 		`/reasons/(texts|advice)\.go$|` +
 		`/coordinator/(fleetview|jobstatus)\.go$|/view/budget\.go$|/statuscmd/screen\.go$|` +
 		`/rounds/(membership|recurring|privacywarnings|query|waitreason|\w*status)\.go$`)

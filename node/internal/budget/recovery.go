@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
@@ -105,8 +106,8 @@ func (e SuccessionState) loss() *refusal.Error {
 		return nil
 	}
 	return refusal.New("the privacy ledger (the file named ledger) and its spare copy were lost. "+
-		"The node cannot determine how much budget it has spent, so it declines all private jobs. To "+
-		"use the spending recorded in the audit log, run choir node succeed --trust-log. Note that the "+
-		"log does not show tasks that a coordinator omitted, or budget spent in another federation",
-		reasons.LostLedger)
+		"The node cannot determine how much budget it has spent, so it declines all private jobs",
+		reasons.LostLedger).WithFix("to use the spending recorded in the audit log, run ",
+		advice.Choir("node succeed --trust-log"), ". Note that the log does not show tasks that a ",
+		"coordinator omitted, or budget spent in another federation")
 }

@@ -52,7 +52,9 @@ func TestRareValuesOfAnOpenColumnAreNoGap(t *testing.T) {
 		w.Follow(t.Context(), Job{Name: "daily", Schema: job}, nil)
 		var lines []string
 		for _, f := range w.Findings(t.Context()) {
-			lines = append(lines, f.Lines()...)
+			for _, line := range f.Lines() {
+				lines = append(lines, line.String())
+			}
 		}
 		if (len(lines) > 0) != (c.want > 0) {
 			t.Errorf("%s: node status has %q", name, lines)

@@ -2,10 +2,10 @@ package columncheck
 
 import (
 	"context"
-	"fmt"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/schemafit"
 	"choir.example/node/store"
 )
@@ -32,27 +32,28 @@ type Findings struct {
 }
 
 // Lines formats the findings and their fixes for the node owner.
-func (f Findings) Lines() (lines []string) {
+func (f Findings) Lines() (lines []advice.Text) {
 	for _, outlier := range f.Odd[:min(len(f.Odd), schemafit.MaxNamed)] {
-		line := fmt.Sprintf("column %s of table %s does not match job %s: %s; if the values use a "+
-			"different unit, such as cents, delete those imports with choir data delete, convert the "+
-			"values and import them again", outlier.Column, f.Table, f.Job, outlier.How)
+		line := advice.New("column ", outlier.Column, " of table ", f.Table, " does not match job ",
+			f.Job, ": ", outlier.How, "; if the values use a different unit, such as cents, delete ",
+			"those imports with ", advice.Choir("data delete IMPORT"),
+			", convert the values and import them again")
 		if f.Told {
-			line += "; this is reported to the coordinators"
+			line = advice.New(line, "; this is reported to the coordinators")
 		}
 		lines = append(lines, line)
 	}
-	export := schemafit.AwaitProposals(f.Proposed) + "run " +
-		schemafit.ExportCommand(f.Table).String()
+	export := advice.New(schemafit.AwaitProposals(f.Proposed), "run ",
+		schemafit.ExportCommand(f.Table), " and send FILE to the job's operator")
 	if f.Baskets && f.LeftOutRows > 0 {
-		lines = append(lines, fmt.Sprintf("job %s: %s. To train on them, %s and send FILE to the "+
-			"job's operator", f.Job, schemafit.DescribeNewItems(f.LeftOutRows), export))
+		lines = append(lines, advice.New("job ", f.Job, ": ",
+			schemafit.DescribeNewItems(f.LeftOutRows), ". To train on them, ", export))
 	}
 	if len(f.LeftOut) > 0 && !f.Baskets {
-		lines = append(lines, fmt.Sprintf("the schema of job %s does not fully cover this node's %d "+
-			"rows: %s. If the rows are correct, %s and send FILE to the job's operator, who can run "+
-			"choir job show %s to see what to do with it", f.Job, f.Rows,
-			schemafit.DescribeExcluded(f.LeftOutRows, f.LeftOut), export, f.Job))
+		lines = append(lines, advice.New("the schema of job ", f.Job,
+			" does not fully cover this node's ", f.Rows, " rows: ",
+			schemafit.DescribeExcluded(f.LeftOutRows, f.LeftOut), ". If the rows are correct, ", export,
+			", who can run ", advice.Choir("job show JOB", f.Job), " to see what to do with it"))
 	}
 	return lines
 }

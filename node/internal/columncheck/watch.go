@@ -348,7 +348,7 @@ func (w *Watch) logChanges(before, now Findings) {
 		return
 	}
 	for _, line := range now.Lines() {
-		w.log.Warn("this node's rows do not match a job", "job", now.Job, "reason", line)
+		w.log.Warn("this node's rows do not match a job", "job", now.Job, "reason", line.String())
 	}
 	if len(before.Odd) > 0 && len(now.Odd) == 0 {
 		w.log.Info("all columns now match the federation's typical values", "job", before.Job)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
@@ -47,9 +48,9 @@ func (id *Identity) LostTrust() *refusal.Error {
 		return nil
 	}
 	return refusal.New(fmt.Sprintf("%v, so the node cannot determine which coordinators to trust "+
-		"and accepts no tasks, releases, recalls or erasure orders; get a new token from an operator "+
-		"and start the node with choir node --join-file FILE", lost),
-		reasons.LostRoster)
+		"and accepts no tasks, releases, recalls or erasure orders", lost), reasons.LostRoster).
+		WithFix("get a new token from an operator and start the node with ",
+			advice.Choir("node --join-file FILE"))
 }
 
 // TrustFiles returns the names of the encrypted files that determine whom the node trusts.

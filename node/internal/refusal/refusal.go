@@ -6,6 +6,7 @@ package refusal
 import (
 	"fmt"
 
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 )
 
@@ -22,6 +23,9 @@ type Error struct {
 	// Preparing is true if the node is only temporarily not ready, for example because it is still
 	// downloading a text encoder. Rounds may then wait for the node.
 	Preparing bool
+	// Cause and Fix are the two halves of an alert, if the fix offers a command.
+	Cause string
+	Fix   advice.Text
 }
 
 // New returns an Error with a message for the node owner and a public reason for the coordinators.
@@ -35,11 +39,21 @@ func Public(code reasons.Code, args ...any) *Error {
 	return &Error{Text: why.String(), Public: why}
 }
 
+// WithFix appends a fix that offers commands to the message. The parts are as for [advice.New].
+func (e *Error) WithFix(parts ...any) *Error {
+	e.Cause = e.Text
+	e.Fix = advice.New(parts...)
+	e.Text += "; " + e.Fix.String()
+	return e
+}
+
 func (e *Error) Error() string { return e.Text }
 
 // Shortened returns a copy of e whose public reason is truncated to MaxReason bytes.
 func (e *Error) Shortened() *Error {
-	return &Error{e.Text, e.Public.Shorten(MaxReason), e.Preparing}
+	short := *e
+	short.Public = e.Public.Shorten(MaxReason)
+	return &short
 }
 
 // Because wraps err with a reason that may be sent to the coordinators, without changing the

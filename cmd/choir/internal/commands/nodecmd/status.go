@@ -125,7 +125,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	printSchemaChanges(t.Out, s.SchemaChanges, c.reader(s))
 	for _, f := range s.Fit {
-		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
+		fmt.Fprintln(t.Out, advice.Join(f.Lines(), "\n").In(c.reader(s)))
 	}
 	printUnlessAlerted(t.Out, s.Alerts, "damaged: ", s.Damaged)
 	for _, m := range s.Repaired {
