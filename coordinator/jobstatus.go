@@ -257,7 +257,7 @@ func (c *Coordinator) statuses(
 			if rounds.WaitsForNodes(j) {
 				why = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
-			held := cmp.Or(c.rounds.WhyHeldByUpdate(s, j), reasons.Plain(c.rounds.WhyNoQuorum(ctx, s, j)))
+			held := cmp.Or(c.rounds.WhyHeldByUpdate(s, j), c.rounds.WhyNoQuorum(ctx, s, j))
 			why = cmp.Or(held, c.rounds.WhyAwaitsSets(ctx, s, j), why)
 		}
 		why = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), why)

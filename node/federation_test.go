@@ -299,14 +299,14 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 	train("learns", .1)
 	until("the first release", serves(1))
 	s := until("a model trained alone",
-		func(s *node.Status) bool { return len(s.Worth) == 1 && s.Worth[0].Alone != nil })
-	if w := s.Worth[0]; w.Figure != "AUC" || *w.Alone < .7 || w.Others == nil || *w.Others < .7 {
+		func(s *node.Status) bool { return len(s.Evaluations) == 1 && s.Evaluations[0].Alone != nil })
+	if w := s.Evaluations[0]; w.Figure != "AUC" || *w.Alone < .7 || w.Others == nil || *w.Others < .7 {
 		t.Errorf("%v", w)
 	}
 	train("hardly", 1e-9)
 	s = until("the second release",
-		func(s *node.Status) bool { return len(s.Worth) == 1 && s.Worth[0].Refused != nil })
-	if !serves(1)(s) || s.Worth[0].Refused.Release != 2 {
+		func(s *node.Status) bool { return len(s.Evaluations) == 1 && s.Evaluations[0].Refused != nil })
+	if !serves(1)(s) || s.Evaluations[0].Refused.Release != 2 {
 		t.Errorf("%+v", s)
 	}
 	stop()

@@ -116,8 +116,8 @@ type Status struct {
 	MovedPeers masking.Replacements `json:"moved_peers,omitempty"`
 	// Masking lists the masked rounds in which the node is currently participating.
 	Masking []MaskedRound `json:"masking,omitempty"`
-	// Worth holds the models' metrics on this node's rows. It is never sent to the coordinators.
-	Worth []LocalEvaluation `json:"worth,omitempty"`
+	// Evaluations holds the models' metrics on this node's rows. It is never sent to the coordinators.
+	Evaluations []LocalEvaluation `json:"worth,omitempty"`
 	// Live holds the models' daily live metrics and the drift of their columns.
 	Live []LiveQuality `json:"live,omitempty"`
 	// Told describes, as text, what a running node reports to the coordinators about live metrics,
@@ -172,7 +172,7 @@ func (n *Node) Status() (*Status, error) {
 		Damaged:            n.damage(), Trainer: n.trainerStatus(),
 		Spent:   n.budget.spent(),
 		Resting: n.schedule.PauseReason(), Sent: n.outbox.Journal.All(),
-		Worth: n.localEvaluations(), Personal: n.adapter.Statuses(),
+		Evaluations: n.localEvaluations(), Personal: n.adapter.Statuses(),
 	}
 	s.Alerts, s.SharedErrors = n.alerts(), n.worker.ErrorSharing.Sent()
 	s.Live, s.Told = n.live.Reports(), n.disclosures(s.Sent)

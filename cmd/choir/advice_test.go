@@ -55,15 +55,15 @@ func TestAdviceParses(t *testing.T) {
 	pages := consolePages(t, alertExamples(t))
 	render := advice.Funcs()["choir"].(func(string, ...any) template.HTML)
 	// The patterns in the source cover the advice that the examples do not reach.
-	for pattern, file := range advicePatterns(t) {
-		pages[file+": "+pattern] = []byte(render(pattern))
+	for pattern := range advicePatterns(t) {
+		pages["pattern "+pattern] = []byte(render(pattern))
 	}
 	pages["node page"] = nodePage(t, alertExamples(t))
 	for name, want := range map[string]string{"/officer": "job approve", "node page": "node erasures",
 		"/jobs/" + longest("nightly"):  "job approve daily",
 		"/nodes/" + longest("shop002"): "node status",
 		"alert restore":                "privacy erase --again", "/report.html": "",
-		filepath.Join("..", "..", "internal", "reasons", "advice.go") + ": job show JOB": "job show",
+		"pattern job show JOB": "job show",
 	} {
 		if page, ok := pages[name]; !ok || want != "" && !bytes.Contains(page, []byte(">choir "+want)) {
 			t.Errorf("%s is missing, or does not offer choir %s", name, want)
@@ -196,10 +196,10 @@ func parseOnly(args []string) error {
 	return err
 }
 
-// advicePatterns maps every pattern in the repository to a file that has it. It also reports the
+// advicePatterns returns every pattern in the repository. It also reports the
 // commands that adviceSources write as prose.
-func advicePatterns(t *testing.T) map[string]string {
-	patterns := map[string]string{}
+func advicePatterns(t *testing.T) map[string]bool {
+	patterns := map[string]bool{}
 	visit := func(path string, _ fs.DirEntry, err error) error {
 		isGo := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
 		if err != nil || !isGo && !strings.HasSuffix(path, ".html") {
@@ -219,7 +219,7 @@ func advicePatterns(t *testing.T) map[string]string {
 			prose = []string{strings.Replace(string(source), `content="choir node status"`, "", 1)}
 		}
 		for _, pattern := range found {
-			patterns[pattern] = path
+			patterns[pattern] = true
 		}
 		for _, text := range prose {
 			if adviceSources.MatchString(filepath.ToSlash(path)) && commandInProse.MatchString(text) {

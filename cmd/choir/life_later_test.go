@@ -14,10 +14,10 @@ func (l *life) later(s *lifeShop) *node.LaterEvaluation {
 	time.Sleep(2 * time.Minute)
 	status, err := s.node.Status()
 	l.must(err)
-	if len(status.Worth) != 1 || status.Worth[0].Alone == nil || status.Worth[0].Personal == nil {
-		l.failf(rulePrinted, "the status has %v", status.Worth)
+	if len(status.Evaluations) != 1 || status.Evaluations[0].Alone == nil || status.Evaluations[0].Personal == nil {
+		l.failf(rulePrinted, "the status has %v", status.Evaluations)
 	}
-	return status.Worth[0].Later
+	return status.Evaluations[0].Later
 }
 
 // The outlier shop receives rows that follow the other shops' rule. Its own models predict these

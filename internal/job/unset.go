@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
@@ -11,35 +12,35 @@ import (
 	"choir.example/model"
 )
 
-// untaggedDefaults has the defaults that a specification leaves unset, for the fields without a
-// "usual" tag. Adding the tag would make a job file's explicit 0 an error.
-var untaggedDefaults = map[string]string{
-	"architecture.hidden":     "[200, 200] for mlp, [64] for wide-deep",
-	"architecture.loss":       "the loss of the named architecture",
-	"architecture.trees":      "1000",
-	"architecture.depth":      "6, or 3 for totals",
-	"architecture.bins":       "32",
-	"architecture.rate":       "0.12",
-	"architecture.leaf_rows":  "1",
-	"init":                    "random",
-	"local.optimiser.kind":    "sgd",
-	"local.schedule.kind":     "constant",
-	"strategy.name":           "fedavg",
-	"strategy.staleness":      "polynomial",
-	"robust.rule":             "mean",
-	"robust.bucket":           "1",
-	"compression.rounding":    "nearest",
-	"privacy.updates":         "plain",
-	"privacy.noise":           "own",
-	"privacy.cipher":          "aes",
-	"minimum_validation_rows": "200",
-	"goal":                    "every eligible node",
-	"where":                   "all nodes",
-	"budget_rounds":           "no limit",
-	"publish":                 "a release",
-	"student.name":            "a smaller network",
-	"student_hidden":          "half of the model's width",
-	"student_rate":            "local.learning_rate",
+// untaggedDefaults lists the keys that have a default if they are unset, but no "usual" tag that
+// states it. Adding the tag would make a job file's explicit 0 an error.
+var untaggedDefaults = []string{
+	"architecture.hidden",
+	"architecture.loss",
+	"architecture.trees",
+	"architecture.depth",
+	"architecture.bins",
+	"architecture.rate",
+	"architecture.leaf_rows",
+	"init",
+	"local.optimiser.kind",
+	"local.schedule.kind",
+	"strategy.name",
+	"strategy.staleness",
+	"robust.rule",
+	"robust.bucket",
+	"compression.rounding",
+	"privacy.updates",
+	"privacy.noise",
+	"privacy.cipher",
+	"minimum_validation_rows",
+	"goal",
+	"where",
+	"budget_rounds",
+	"publish",
+	"student.name",
+	"student_hidden",
+	"student_rate",
 }
 
 // formatSetting formats the value of one of d's keys for a list of changes. For an unset value, it
@@ -52,6 +53,8 @@ func (d *Description) formatSetting(key, usual string, v reflect.Value) string {
 		return "none"
 	case applies != "":
 		return "the default (" + applies + ")"
+	case slices.Contains(untaggedDefaults, key):
+		return "the default"
 	case v.Type() == reflect.TypeFor[*bool](): // see readOptionalBool
 		return "false"
 	case v.Kind() == reflect.Int:
@@ -61,7 +64,7 @@ func (d *Description) formatSetting(key, usual string, v reflect.Value) string {
 }
 
 // defaultOf describes the value that applies if d leaves a key unset. It returns setting.NoDefault
-// if none applies, and "" if the zero value is taken literally.
+// if none applies, and "" if nothing describes it.
 func (d *Description) defaultOf(key, usual string) string {
 	switch {
 	case key == "local.epochs" && d.Local.Steps != 0, key == "local.steps":
@@ -75,5 +78,5 @@ func (d *Description) defaultOf(key, usual string) string {
 		d.Compression.Codec == fedavg.CodecAdaptive:
 		return "set by the codec"
 	}
-	return cmp.Or(usual, untaggedDefaults[key])
+	return usual
 }

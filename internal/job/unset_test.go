@@ -20,10 +20,10 @@ func TestChangesShowTheDefaultOfAnUnsetKey(t *testing.T) {
 		"local.epochs: from none to 1; local.steps: from 5 to none": func(d *Description) {
 			d.Local = fedavg.LocalSettings{Steps: 5}
 		},
-		"strategy.name: from fedadam to the default (fedavg)": func(d *Description) {
+		"strategy.name: from fedadam to the default": func(d *Description) {
 			d.Strategy.Name = "fedadam"
 		},
-		"publish: from none to the default (a release)": func(d *Description) { d.Publish = "none" },
+		"publish: from none to the default": func(d *Description) { d.Publish = "none" },
 		"personalise: from true to false": func(d *Description) {
 			d.Personalise = new(true)
 		},

@@ -80,6 +80,23 @@ func (r *Reason) offer() advice.Text {
 		return advice.New(" with ", advice.Choir("job update JOB FILE"))
 	case FixRetrain:
 		return advice.New(" with ", advice.Choir("job update JOB FILE", r.Args[0]))
+	case FixMoreRounds:
+		return advice.New(" with ", advice.Choir("job continue JOB --rounds N", r.Args[0]))
+	case FixWholeSets:
+		return advice.New(" and see ", advice.Choir("job regroup JOB", r.Args[1]))
+	case FixAwaitNodes:
+		return advice.New(", or at once by ", advice.Choir("cluster revoke NAME"))
 	}
 	return nil
+}
+
+// Instructs reports whether a code makes a page offer a command that changes the federation. Only
+// coordinators give such reasons, so a node's report must not carry one.
+func (c Code) Instructs() bool {
+	switch c {
+	case advised, RecallLost, AwaitsApproval, NeedsStatistics, FixUpdate, FixRetrain, FixMoreRounds,
+		FixWholeSets, FixAwaitNodes:
+		return true
+	}
+	return false
 }

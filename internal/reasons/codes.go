@@ -131,6 +131,13 @@ const (
 	FixRetrain    Code = "FIX_RETRAIN"
 )
 
+// Suggested fixes for a job that made no release.
+const (
+	FixMoreRounds Code = "FIX_MORE_ROUNDS"
+	FixWholeSets  Code = "FIX_WHOLE_SETS"
+	FixAwaitNodes Code = "FIX_AWAIT_NODES"
+)
+
 // Reasons why a run publishes no release. NotReleased takes one of the other codes in this group as
 // its argument.
 const (

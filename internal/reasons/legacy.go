@@ -67,6 +67,11 @@ var frozen = map[Code]string{
 	FixSubmit:     "submit a new job",
 	FixUpdate:     "change the job with choir job update",
 	FixRetrain:    "to train anew, change a setting with choir job update %s FILE",
+	FixMoreRounds: "add rounds with choir job continue %s --rounds N",
+	FixWholeSets: "the fixed sets of %s are not whole: start their members, or if some are " +
+		"gone for good, revoke those and see choir job regroup %s",
+	FixAwaitNodes: "it waits for %s: nodes stop counting after %s, or at once by choir " +
+		"cluster revoke NAME",
 
 	NotReleased:    "the release before stays: %s",
 	NoMetric:       "the validation rows gave no %s of the new model",

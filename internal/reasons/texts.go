@@ -126,6 +126,10 @@ var texts = map[Code]string{
 	NeedsStatistics: "the job must train from scratch, but its terms allow no new statistics",
 	FixUpdate:       "change the job",
 	FixRetrain:      "to train from scratch, change a setting",
+	FixMoreRounds:   "add rounds",
+	FixWholeSets: "the fixed sets of %s are not whole: start their members, or revoke those that " +
+		"are permanently gone",
+	FixAwaitNodes: "it waits for %s: nodes stop counting after %s",
 
 	NotReleased: "the previous release stays in use: %s",
 	NoMetric:    "the new model's %s could not be computed from the validation rows",

@@ -267,7 +267,7 @@ func TestHistoryRaisesNoFalseAlert(t *testing.T) {
 		time.Sleep(35 * time.Second)
 		s.wantHistoryUsed()
 		status := s.status(far)
-		w := status.Worth[0]
+		w := status.Evaluations[0]
 		for i, rmse := range []*float64{w.Others, w.Alone, w.Personal, status.Live[0].Days[0].Shared} {
 			if rmse == nil || *rmse > 15 { // it is 25 without history
 				t.Errorf("metric %d of %v", i, w)

@@ -181,8 +181,9 @@ func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found 
 			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason)}
 		fix := advice.New("fix the cause; ", nodeStatusHint())
 		if why := reasonpb.Of(u); why.Is(reasons.RecallLost) && len(why.Args) == 1 {
-			fix = advice.New("run ",
-				advice.Choir("model recall MODEL --version VERSION", u.Model, why.Args[0]))
+			// --lost changes nothing if the coordinators still have the release.
+			fix = advice.New("run ", advice.Choir(
+				"model recall MODEL --version VERSION --lost --reason TEXT", u.Model, why.Args[0]))
 		}
 		if !notRejectedByAll[u.Model] {
 			found.add(n, one, "check recent changes to the job and to the nodes' rows; run ",

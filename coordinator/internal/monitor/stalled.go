@@ -53,7 +53,7 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return cmp.Or(a.tooFewParties(j), a.tooFewNodes(j))
 	case j.Wakes == 0:
 		return cmp.Or(a.tooFewNodes(j), keepsAbandoning(j), a.lacksFirstEvaluation(j))
-	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
+	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == nil:
 		return nil // The job is not stalled, because a run with its changed settings is about to start.
 	case a.isOnHold(j):
 		why := a.State.Why(j)
@@ -62,9 +62,13 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 			fix = advice.New(fix, ", for example with ", advice.Join(commands, " or "))
 		}
 		return &stall{text: "cannot start a run: " + why.Cause(), fix: advice.New(fix, thenRun(j))}
-	case o.Quorum != "" && a.isRunDue(j):
-		return a.unlessStarting(&stall{text: "cannot publish a release: " + o.Quorum, nodes: o.Missing,
-			fix: advice.New("start the missing nodes; the job then retries automatically")})
+	case o.Quorum != nil && a.isRunDue(j):
+		fix := advice.New("start the missing nodes; the job then retries automatically")
+		for _, command := range o.Quorum.Advice().Commands() {
+			fix = advice.New(fix, "; if they are permanently gone, see ", command)
+		}
+		return a.unlessStarting(&stall{text: "cannot publish a release: " + o.Quorum.Cause(),
+			nodes: o.Missing, fix: fix})
 	case a.lacksFirstEvaluation(j) != nil:
 		return a.lacksFirstEvaluation(j)
 	case j.Ending.Outcome == state.RunHeld && a.isRunDue(j):

@@ -126,10 +126,10 @@ func NodeDecline(node string, why *reasons.Reason) *choirv1.NodeDecline {
 }
 
 // sanitize makes a reason that a node has sent safe to print and store. A reason arrives both as
-// text (sentence) and as a code with arguments (cause). The code is ignored if it is too large or
-// not printable.
+// text (sentence) and as a code with arguments (cause). The code is ignored if it is too large, is
+// not printable, or would offer the operator a command.
 func sanitize(sentence string, cause *choirv1.Reason) *reasons.Reason {
-	if proto.Size(cause) > maxCause || !isPrintable(cause) {
+	if proto.Size(cause) > maxCause || !isHarmless(cause) {
 		cause = nil
 	}
 	r := reasonpb.Decode(printable(sentence), cause)
@@ -139,9 +139,10 @@ func sanitize(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	return r
 }
 
-func isPrintable(m *choirv1.Reason) bool {
+func isHarmless(m *choirv1.Reason) bool {
 	return printable(m.GetCode()) == m.GetCode() && printable(m.GetText()) == m.GetText() &&
-		!slices.ContainsFunc(m.GetArgs(), func(a *choirv1.Reason) bool { return !isPrintable(a) })
+		!reasons.Code(m.GetCode()).Instructs() &&
+		!slices.ContainsFunc(m.GetArgs(), func(a *choirv1.Reason) bool { return !isHarmless(a) })
 }
 
 // printable makes untrusted text safe to print and store by reducing it to one line of at most

@@ -11,8 +11,10 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -203,6 +205,7 @@ func TestCausesOfNodesAreSanitized(t *testing.T) {
 	noTable := func(name string) *choirv1.Reason {
 		return &choirv1.Reason{Code: string(reasons.NoTable), Args: []*choirv1.Reason{{Text: name}}}
 	}
+	_, planted := reasonpb.Encode(reasons.Advise("run ", advice.Choir("cluster revoke NODE", "b")))
 	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
 		id := attempt.ID{Job: "job", Round: 1, Number: 1}
 		for _, c := range []struct {
@@ -213,6 +216,9 @@ func TestCausesOfNodesAreSanitized(t *testing.T) {
 			{noTable("t\x1b[2J"), "as sent"},
 			{noTable(strings.Repeat("t", maxText-1)), "as sent"},
 			{&choirv1.Reason{Code: "NEWER"}, "as sent"},
+			{planted, "as sent"},
+			{&choirv1.Reason{Code: string(reasons.OnHold), Args: []*choirv1.Reason{planted}}, "as sent"},
+			{&choirv1.Reason{Code: string(reasons.FixUpdate)}, "as sent"},
 			{&choirv1.Reason{Code: "NEWER", Args: slices.Repeat([]*choirv1.Reason{{}}, 999)},
 				"as sent"},
 		} {

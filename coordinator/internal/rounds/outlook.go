@@ -52,8 +52,8 @@ type Outlook struct {
 	// round. It is empty if nothing is blocked.
 	Update *reasons.Reason
 	// Quorum explains why the job stays idle after too few nodes evaluated its last run. It is
-	// empty in all other cases. See Rounds.WhyNoQuorum.
-	Quorum string
+	// nil in all other cases. See Rounds.WhyNoQuorum.
+	Quorum *reasons.Reason
 	// NoSet explains why a masked job's nodes cannot form their first fixed set. It is empty if
 	// they can.
 	NoSet string

@@ -32,7 +32,7 @@ func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) e
 	} else if !ok {
 		return rs.Replica.WaitForChange(ctx, scheduleCheckInterval)
 	}
-	if isHeldByUpdate(j) || rs.updateBegins(s, j) > 0 || rs.WhyNoQuorum(ctx, s, j) != "" ||
+	if isHeldByUpdate(j) || rs.updateBegins(s, j) > 0 || rs.WhyNoQuorum(ctx, s, j) != nil ||
 		rs.WhyAwaitsSets(ctx, s, j) != nil {
 		return rs.Replica.WaitForChange(ctx, scheduleCheckInterval)
 	}
@@ -62,8 +62,8 @@ func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job
 	if j.Shown() != state.JobResting || rs.updateBegins(s, j) > 0 {
 		return "", nil
 	}
-	if why := cmp.Or(rs.WhyHeldByUpdate(s, j).String(), rs.WhyNoQuorum(ctx, s, j)); why != "" {
-		return why, nil
+	if why := cmp.Or(rs.WhyHeldByUpdate(s, j), rs.WhyNoQuorum(ctx, s, j)); why != nil {
+		return why.String(), nil
 	}
 	p, err := rs.ParsedJob(j)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/reasons"
 )
 
 // failureTime returns the timestamp for a Raft command that may make a job fail. A recurring job
@@ -18,10 +19,10 @@ func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 }
 
 // WhyNoQuorum returns an explanation if a job is idle because too few nodes evaluated its last run.
-// Otherwise it returns "".
-func (rs *Rounds) WhyNoQuorum(ctx context.Context, s *state.State, j *state.Job) string {
+// Otherwise it returns nil.
+func (rs *Rounds) WhyNoQuorum(ctx context.Context, s *state.State, j *state.Job) *reasons.Reason {
 	if j.Shown() != state.JobResting || j.Ending.Outcome != state.RunHeld {
-		return ""
+		return nil
 	}
 	return s.WhyTooFew(j, rs.Config.Now(), rs.survey(ctx, s, j, j.MustSpec()).Present)
 }

@@ -299,7 +299,7 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	return !ok || r.Recalled > 0 || !compared
 }
 
-// WhyTooFew explains why the leader should skip a job's next run, or returns "" if the run should
+// WhyTooFew explains why the leader should skip a job's next run, or returns nil if the run should
 // take place. A run is skipped if too few nodes evaluated the last run (see [RunHeld]) and too few
 // are online now.
 //
@@ -309,9 +309,9 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 //   - If an offline node has not missed a run yet, the run starts at the job's normal interval
 //     (every_ms).
 //   - If an offline node is in no fixed set, the run starts maxAbsenceStep after the last run.
-func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
+func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) *reasons.Reason {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
-		return ""
+		return nil
 	}
 	spec := j.MustSpec()
 	b, _ := s.backers(j, spec, now.UnixMilli())
@@ -322,16 +322,16 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 	mayGo := slices.ContainsFunc(q.missing, func(name string) bool { return sets[name] == nil })
 	if q.reached() || unnoted && waited >= int64(spec.EveryMs) || mayGo &&
 		waited >= maxAbsenceStep(spec) {
-		return ""
+		return nil
 	}
-	return notReleased(reasons.Plain(fmt.Sprintf("only %d of the %d nodes that evaluated earlier "+
-		"releases could evaluate a new model, but at least half are required; %s",
-		q.present, q.total, j.quorumFix(spec, q)))).String()
+	tooFew := fmt.Sprintf("only %d of the %d nodes that evaluated earlier releases could evaluate a "+
+		"new model, but at least half are required", q.present, q.total)
+	return notReleased(reasons.Join(reasons.Plain(tooFew), j.quorumFix(spec, q)))
 }
 
 // quorumFix returns advice on how a job can get enough evaluating nodes. Apply stores the result in
 // the job's reason, so these texts must not be reworded.
-func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
+func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) *reasons.Reason {
 	const maxShown = 8
 	names := strings.Join(q.missing[:min(len(q.missing), maxShown)], ", ")
 	if len(q.missing) > maxShown {
@@ -344,13 +344,12 @@ func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
 	}
 	switch {
 	case len(q.missing) == 0:
-		return "the others have no validation rows: import some, or they stop counting after " + patience
+		return reasons.Plain(
+			"the others have no validation rows: import some, or they stop counting after " + patience)
 	case j.fixedSetOf(q.missing) != nil:
-		return fmt.Sprintf("the fixed sets of %s are not whole: start their members, or if some are "+
-			"gone for good, revoke those and see choir job regroup %s", names, j.Name)
+		return reasons.New(reasons.FixWholeSets, names, j.Name)
 	}
-	return fmt.Sprintf("it waits for %s: nodes stop counting after %s, or at once by choir "+
-		"cluster revoke NAME", names, patience)
+	return reasons.New(reasons.FixAwaitNodes, names, patience)
 }
 
 // resetAbsences clears the recorded absences of the nodes that have evaluated the job's model (see

@@ -22,7 +22,7 @@ func backedByAll(t *testing.T, settings string) *recurring {
 
 func (d *recurring) tooFew(present string) string {
 	return d.before.WhyTooFew(d.job(), time.UnixMilli(d.now),
-		func(node string) bool { return strings.Contains(present, node) })
+		func(node string) bool { return strings.Contains(present, node) }).String()
 }
 
 // wait simulates the leader for some hours while a job's release is held, and returns the number of

@@ -48,23 +48,23 @@ func (j *Job) Notes() []advice.Text {
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
 	switch {
 	case early && j.Declared().Devices:
-		notes = append(notes, fmt.Sprintf("training stopped after round %d because the model did not "+
-			"improve over the last %d validation rows", j.Early, uint64(spec.Patience)*stopping.PoolRows))
+		notes = append(notes, advice.New(fmt.Sprintf("training stopped after round %d because the model did not "+
+			"improve over the last %d validation rows", j.Early, uint64(spec.Patience)*stopping.PoolRows)))
 	case early && j.hasPlateaued(spec):
-		notes = append(notes, fmt.Sprintf(
+		notes = append(notes, advice.New(fmt.Sprintf(
 			"training stopped after round %d because the last %d rounds did not improve the model",
-			j.Early, spec.Patience))
+			j.Early, spec.Patience)))
 	case early:
-		notes = append(notes, fmt.Sprintf(
-			"training stopped after round %d because too few nodes have budget_rounds left", j.Early))
+		notes = append(notes, advice.New(fmt.Sprintf(
+			"training stopped after round %d because too few nodes have budget_rounds left", j.Early)))
 		longer = advice.New("submit a new job that has a higher budget_rounds and the setting start: ",
 			spec.Model)
 	}
 	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.hasPlateaued(spec)) ||
 		trend == stopping.Unmeasured && !stops || trend == stopping.Settled {
-		return advice.Prose(notes...)
+		return notes
 	}
-	return append(advice.Prose(notes...), trend.Note(evidence, longer))
+	return append(notes, trend.Note(evidence, longer))
 }
 
 // changedNoWeight reports whether every training round produced the model that it started from.

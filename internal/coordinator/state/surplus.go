@@ -69,11 +69,13 @@ func (s *State) neededReleases(model string) map[uint64]bool {
 	return needed
 }
 
-// oldestServed returns the oldest protocol version of the nodes for which releases are kept. Apply
-// depends on it, so raising protocol.Floor needs a new feature here.
+// floorOfV7 is protocol.Floor of version 7. Its logs must replay alike after the floor has moved.
+const floorOfV7 = 6
+
+// oldestServed returns the oldest protocol version of the nodes for which releases are kept.
 func (s *State) oldestServed() uint32 {
 	if protocol.SurplusFromFloor.In(s.Speaks()) {
-		return protocol.Floor
+		return floorOfV7
 	}
 	return protocol.Oldest
 }

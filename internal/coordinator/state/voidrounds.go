@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
@@ -104,19 +105,18 @@ func (t *transition) consumeRound(
 	case spec.EveryMs > 0:
 		t.beginRest(j, spec, r.Masks.Time, onlyVoid)
 	default:
-		t.end(j, JobFailed, reasons.Join(onlyVoid, reasons.Plain(j.moreRoundsHint())))
+		t.end(j, JobFailed, reasons.Join(onlyVoid, j.moreRoundsHint()))
 	}
 	return nil
 }
 
-// moreRoundsHint returns advice on how to add rounds. Apply stores the result in the state and the
-// audit log, so the text must not be reworded.
-func (j *Job) moreRoundsHint() string {
-	return fmt.Sprintf("add rounds with choir job continue %s --rounds N", j.Name)
+// moreRoundsHint returns advice on how to add rounds.
+func (j *Job) moreRoundsHint() *reasons.Reason {
+	return reasons.New(reasons.FixMoreRounds, j.Name)
 }
 
 // voidNotes returns a note on how many rounds of a finished job were void, or nil if none were.
-func (j *Job) voidNotes() []string {
+func (j *Job) voidNotes() []advice.Text {
 	void := 0
 	for _, r := range j.Rounds {
 		if r.isVoid() {
@@ -126,8 +126,8 @@ func (j *Job) voidNotes() []string {
 	if void == 0 || j.State != JobFinished || j.Early > 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("void rounds, which produced no model: %d; %s", void,
-		j.moreRoundsHint())}
+	return []advice.Text{advice.New("void rounds, which produced no model: ", void, "; ",
+		j.moreRoundsHint().Advice())}
 }
 
 // hasOnlyVoidRounds reports whether a job has reached its last training round without a new model
@@ -175,7 +175,7 @@ func (j *Job) checkContinue(spec *choirv1.JobSpec, rounds uint64) error {
 	case rounds == 0 && j.Wakes == 0 && j.hasOnlyVoidRounds(spec):
 		return fmt.Errorf("continue job %s: %w: the job has no new model, because its last rounds were "+
 			"void; %s",
-			j.Name, ErrState, j.moreRoundsHint())
+			j.Name, ErrState, j.moreRoundsHint().Sentence())
 	}
 	return nil
 }

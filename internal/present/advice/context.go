@@ -30,7 +30,7 @@ const (
 func (c Command) runner() runner {
 	isAny := func(names ...string) bool { return slices.ContainsFunc(names, c.startsWith) }
 	switch {
-	case isAny("join", "up"):
+	case isAny("join", "up", "node --join-file"):
 		return newcomer
 	case isAny("data", "node"):
 		return owner

@@ -106,7 +106,7 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 		h = cardResult(c, baselineName(c), rows)
 	}
 	h.Source, h.where = source, where
-	if h.Baseline == nil { // older nodes do not remove their mean error
+	if h.Baseline == nil { // the node did not remove its mean error
 		h.where += ", without personalisation"
 	}
 	if m.LiveRelease > 0 && m.LiveRelease < m.Release {

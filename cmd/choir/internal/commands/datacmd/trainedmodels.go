@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"choir.example/internal/present/advice"
 	"choir.example/node/store"
 )
 
@@ -30,8 +31,9 @@ func printTrainedModels(w io.Writer, node string, o *store.Owned) {
 			releaseNames(o.UncertainReleases))
 	}
 	if len(o.Jobs) > 0 {
-		fmt.Fprintf(w, "jobs with stored models trained on these rows: %s; run choir job delete to "+
-			"remove these models (releases are not removed)\n", strings.Join(o.Jobs, ", "))
+		fmt.Fprintf(w, "jobs with stored models trained on these rows: %s; an operator can remove "+
+			"these models (but not releases) with %s\n", strings.Join(o.Jobs, ", "),
+			advice.Choir("job delete JOB"))
 	}
 }
 

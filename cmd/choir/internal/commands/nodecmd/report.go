@@ -143,7 +143,7 @@ func (r report) Quality() (all []*modelQuality) {
 		all = append(all, &modelQuality{LocalEvaluation: node.LocalEvaluation{Model: name}})
 		return all[len(all)-1]
 	}
-	for _, e := range r.Worth {
+	for _, e := range r.Evaluations {
 		named(e.Model).LocalEvaluation = e
 	}
 	for _, m := range r.Models {

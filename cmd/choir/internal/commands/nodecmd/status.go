@@ -299,7 +299,7 @@ func (c *statusCommand) skipOldest(out io.Writer, lines int) int {
 // printLocalEvaluations prints how released models perform on the node's own rows, and which
 // releases the node refuses to serve.
 func (c *statusCommand) printLocalEvaluations(t *cli.Terminal, s *node.Status) {
-	for _, w := range s.Worth {
+	for _, w := range s.Evaluations {
 		if w.Headline != nil {
 			printUnlessAlerted(t.Out, s.Alerts, "", w.Model+": "+w.Headline.String())
 		}

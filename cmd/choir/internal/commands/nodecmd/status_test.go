@@ -32,7 +32,7 @@ func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	new(statusCommand).printLocalEvaluations(&cli.Terminal{Out: &out},
-		&node.Status{Worth: []node.LocalEvaluation{{Model: "toy", NotEvaluated: "no rows"}}})
+		&node.Status{Evaluations: []node.LocalEvaluation{{Model: "toy", NotEvaluated: "no rows"}}})
 	const want = "installs releases of toy without first comparing their quality: no rows\n"
 	if got := out.String(); got != want {
 		t.Error(got)

@@ -176,7 +176,7 @@ func (f *Fleet) hasRefused(name string) bool {
 	// Status fails only if it cannot inspect the node's spool directory. That information is not
 	// needed here, so ignore the error.
 	s, _ := f.Node(name).Status()
-	for _, w := range s.Worth {
+	for _, w := range s.Evaluations {
 		if w.Refused != nil && w.Refused.Release >= f.LatestRelease {
 			return true
 		}
