@@ -20,7 +20,7 @@ type Choices struct {
 	Filled     bool     // the label is true if its cell has a value
 	Since      string   // the label is the time from this column's date to its own
 	Time       string   // the time column
-	LabelDelay string   // see schemas.Schema.LabelDelay
+	LabelDelay string   // see schemas.Schema.LabelDelay; 0 says that all labels are final
 	Ignore     []string // columns that must not be inputs
 	Keep       []string // columns that must be inputs
 	Key        []string // the key columns, or None
@@ -36,7 +36,7 @@ type Choices struct {
 	Step       string   // the period by which rows are summed
 
 	PublicValues []string // columns whose values may be listed however few customers have them
-	Pending      []string // the label's values whose outcome is not known yet
+	Pending      []string // the label's values whose outcome is not known yet, or None
 	Kind         []string // COLUMN=KIND for the columns whose kind the caller chooses
 }
 
@@ -55,7 +55,7 @@ type role struct {
 
 // check returns an error if the choices are invalid, regardless of any file.
 func (ch *Choices) check(label, positive string) error {
-	delay, _ := setting.ParseDuration(ch.LabelDelay)
+	delay, badDelay := setting.ParseDuration(ch.LabelDelay)
 	mixed := func(names []string) bool { return len(names) > 1 && slices.Contains(names, None) }
 	switch derived := ch.Filled || ch.Since != ""; {
 	case ch.Filled && ch.Since != "", derived && positive != "":
@@ -79,15 +79,23 @@ func (ch *Choices) check(label, positive string) error {
 	case ch.Since != "" && ch.Time != "" && !SameName(ch.Since, ch.Time):
 		return usererr.Usage("--since makes its column the time column, but --time names another",
 			"omit --time")
-	case ch.LabelDelay != "" && delay <= 0:
-		return usererr.Usage(fmt.Sprintf("--label-delay is %q; expected a positive duration such as "+
-			"30d or 12h", ch.LabelDelay), "")
+	case ch.LabelDelay != "" && (badDelay != nil || delay < 0):
+		return usererr.Usage(fmt.Sprintf("--label-delay is %q; expected a duration such as 30d or "+
+			"12h, or 0", ch.LabelDelay), "")
 	case slices.Contains(ch.History, None) && (len(ch.History) > 1 || ch.Horizon != ""):
 		return usererr.Usage("--history none excludes other entities and --horizon", "omit one of them")
+	case mixed(ch.Pending):
+		return usererr.Usage("--pending takes either values or none", "")
 	case mixed(ch.Key), mixed(ch.Inherit):
 		return usererr.Usage("--key and --inherit take either columns or none", "")
 	}
 	return nil
+}
+
+// IsNoDelay reports whether a value of Choices.LabelDelay says that all labels are final.
+func IsNoDelay(text string) bool {
+	delay, err := setting.ParseDuration(text)
+	return err == nil && delay == 0
 }
 
 // columnChoice is a flag together with the columns that it names.

@@ -46,6 +46,8 @@ type Draft struct {
 	Warnings []string // warnings that the user should read before using the schema
 	Remarks  []string // notes for the terminal only; they may quote values that the schema omits
 
+	Questions []Question // what the user must answer before using the schema
+
 	// [FromReader] and [FromFile] only suggest the key and the owner column, and either may be empty.
 	// `Key` lists the columns that seem to identify a row. `Owner` is an ignored column that seems to
 	// identify the row's customer.

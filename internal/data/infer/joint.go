@@ -67,6 +67,9 @@ type collection struct {
 	events      bool   // whether the files are an event log
 	eventRemark string // says how to draft an event log, if the files may be one
 
+	nonePending bool // whether the caller has said that no value of the label is pending
+	noDelay     bool // whether the caller has said that all labels are final
+
 	guessesYes bool          // whether the caller has named no positive value
 	step       time.Duration // the step of the time series that setHistory found, or 0
 }
@@ -96,6 +99,14 @@ func newCollection(f readers.Format, files []File, options JointOptions) *collec
 		anyTime: options.AnyTime, forecast: options.Forecast, described: options.Summaries}
 	if c.choices.Step != "" && c.choices.Horizon == "" {
 		c.choices.Horizon = "1"
+	}
+	if slices.Equal(c.choices.Pending, []string{None}) {
+		c.nonePending = true
+		c.choices.Pending = nil
+	}
+	if IsNoDelay(c.choices.LabelDelay) {
+		c.noDelay = true
+		c.choices.LabelDelay = ""
 	}
 	for _, file := range files {
 		c.files = append(c.files,
@@ -160,12 +171,12 @@ func (c *collection) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	unseen, err := c.unseenPending(c.column(out.Schema.Label))
-	if err != nil {
+	if err := c.checkPendingValues(out.Schema.LabelColumn()); err != nil {
 		return nil, err
 	}
+	c.askAboutOpenRows(all, out)
 	c.openCategories(out.Schema)
-	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, unseen, out.Warnings)
+	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, out.Warnings)
 	out.Remarks = append(out.Remarks, named(c.eventRemark)...)
 	c.skipUndated(out.Schema)
 	c.markUnlabelled(out.Schema)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/internal/config/nearest"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
@@ -184,22 +185,26 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 	return warnings, nil
 }
 
-// unseenPending warns of the values of --pending that no file has.
-func (c *collection) unseenPending(label *sharedColumn) (warnings []string, err error) {
+// checkPendingValues returns an error if a value of --pending seems to be mistyped. Any other value
+// that no file has may occur in later files.
+func (c *collection) checkPendingValues(label *schemas.Column) error {
+	column := c.column(label.Name)
 	for _, value := range c.choices.Pending {
-		if slices.ContainsFunc(label.in, func(p *profile) bool {
+		if slices.ContainsFunc(column.in, func(p *profile) bool {
 			return schemas.Lists(slices.Collect(maps.Keys(p.pendingRows)), value) || p.hasWord(value) != ""
 		}) {
 			continue
 		}
-		text := fmt.Sprintf("column %s: no row has the --pending value %q", label.name, value)
-		if first, _, isList := strings.Cut(value, ","); isList && label.in[0].hasWord(first) != "" {
-			return nil, usererr.Usage(text, "repeat --pending for each value")
+		text := fmt.Sprintf("column %s: no row has the --pending value %q", label.Name, value)
+		if first, _, isList := strings.Cut(value, ","); isList && column.all.hasWord(first) != "" {
+			return usererr.Usage(text, "repeat --pending for each value")
 		}
-		if near := nearest.Word(value, label.in[0].nonNullWords()); near != "" {
-			text += fmt.Sprintf("; did you mean %q?", near)
+		others := slices.DeleteFunc(column.all.nonNullWords(),
+			func(word string) bool { return schemas.Lists(label.OneOf, word) })
+		if near := nearest.Word(value, others); near != "" && !column.all.numbers {
+			return usererr.Usage(text, "pass "+dialects.FlagText("pending", near)+
+				" if you mean that value, and otherwise omit it")
 		}
-		warnings = append(warnings, text)
 	}
-	return warnings, nil
+	return nil
 }

@@ -32,9 +32,6 @@ func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
 	case positive != "" && (!p.isBinaryWith(positive) || len(p.nonNullWords()) == 2 && p.isStatus()):
 		err = d.asOneOf(p, positive)
 	case d.isOneValueOrEmpty(p) && p.pending == nil:
-		d.warn(p, fmt.Sprintf("the label is either %s or empty, so an empty cell counts as false; if "+
-			"it means that the outcome is not known, export the negative rows too",
-			schemas.Quoted(p.nonNullWords()[0])))
 		err = d.asCondition(p, schemas.Column{Filled: true})
 	case positive == "" && (p.kind == duration || p.kind == "" && (p.isDurations() || p.isShortClock())):
 		p.asDuration()

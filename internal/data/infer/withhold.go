@@ -130,8 +130,6 @@ func listNegatives(out *Draft, p *profile, counter *supportCounter) {
 		}
 	}
 	if len(listed) > maxStatuses || unlisted*rowsPerUnlisted > rows {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: its values are too many, rare or "+
-			"personal to list, so a new value will count as no; name open ones with --pending", p.name))
 		return
 	}
 	label.NoneOf = listed

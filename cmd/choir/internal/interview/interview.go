@@ -26,6 +26,8 @@ type Flag struct{ Name, Value string }
 type Draft struct {
 	Files []infer.Summary    // nil if the files could not be read
 	Table *columntable.Table // nil if the draft failed
+
+	Questions []infer.Question // what the command would refuse to guess
 }
 
 // Config describes the command that asks.
@@ -56,8 +58,8 @@ func Run(ctx context.Context, c Config) ([]Flag, error) {
 		return nil, err
 	}
 	for _, question := range []func() ([]Flag, error){
-		v.askLabel, v.askTime, v.askSession, v.askEvent, v.askSearch, v.askKey, v.askGroup,
-		v.askCustomer, v.askInputs, v.askPersonal,
+		v.askLabel, v.askPending, v.askTime, v.askSession, v.askEvent, v.askSearch, v.askKey,
+		v.askGroup, v.askCustomer, v.askDelay, v.askInputs, v.askPersonal,
 	} {
 		if err := v.settle(question); err != nil {
 			return nil, err

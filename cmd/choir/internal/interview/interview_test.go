@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/columntable"
+	"choir.example/internal/data/infer"
 )
 
 func TestAnswers(t *testing.T) {
@@ -71,6 +72,30 @@ func TestExportsAreAskedOnlyWhereTheyMatter(t *testing.T) {
 		flags, err := v.askExports()
 		if got := Command(nil, flags); err != nil || got != c.want {
 			t.Errorf("%s: %s, %v", name, got, err)
+		}
+	}
+}
+
+func TestFindingsAreAskedWithTheirProposals(t *testing.T) {
+	draft := Draft{Files: []infer.Summary{{Name: "y", Counts: map[string]int{"paid": 9, "open": 2}}},
+		Questions: []infer.Question{{Flag: "pending", Column: "y", Proposal: []string{"open"}},
+			{Flag: "label-delay", Column: "y", Proposal: []string{"40d"}}}}
+	for answers, want := range map[string]string{
+		"\n\n":      "choir --pending open --label-delay 40d",
+		"none\n0\n": "choir --pending none --label-delay 0",
+	} {
+		v := &interview{Config: Config{Out: io.Discard}, current: draft,
+			prompt: prompt{in: bufio.NewReader(strings.NewReader(answers)), out: io.Discard}}
+		var flags []Flag
+		for _, ask := range []func() ([]Flag, error){v.askPending, v.askDelay} {
+			answer, err := ask()
+			if err != nil {
+				t.Fatal(err)
+			}
+			flags = append(flags, answer...)
+		}
+		if got := Command(nil, flags); got != want {
+			t.Errorf("%q: got %s, want %s", answers, got, want)
 		}
 	}
 }

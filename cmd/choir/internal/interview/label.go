@@ -96,11 +96,12 @@ func (v *interview) askValues(
 		}
 	}
 	binary := len(values)+min(label.Empty, 1) <= 2
-	if v.Given("pending") || binary || slices.Contains(flags, Flag{Name: baskets}) {
+	// askPending follows the choice of positive values, and has a proposal.
+	followed := v.Given("positive") || len(flags) > 0 && flags[0].Name == "positive"
+	if v.Given("pending") || binary || followed || slices.Contains(flags, Flag{Name: baskets}) {
 		return flags, nil
 	}
-	pending, err := v.ask(question{text: "Which values mean that the outcome is not known yet?",
-		options: values, several: true, words: none, proposal: none})
+	pending, err := v.ask(pendingQuestion(values, none))
 	if slices.Equal(pending, none) {
 		return flags, nil
 	}

@@ -29,6 +29,7 @@ type question struct {
 	text     string
 	options  []string // chosen by name, or by their position from 1
 	words    []string // further answers, which stand alone and may be abbreviated
+	free     bool     // whether any text is an answer
 	several  bool     // whether the answer may list several options
 	proposal []string // the answer to an empty line; nil requires an answer
 }
@@ -78,6 +79,9 @@ func (p prompt) readLine() (string, error) {
 func (q question) parse(line string) (answer []string) {
 	if line == "" {
 		return q.proposal
+	}
+	if q.free {
+		return []string{line}
 	}
 	if option := q.find(line); option != "" {
 		return []string{option}

@@ -64,6 +64,9 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	if _, err := from.showColumns(t, d, d.How.Positive, openRows); err != nil {
 		return nil, err
 	}
+	if err := from.refuseUnanswered(d); err != nil {
+		return nil, err
+	}
 	fmt.Fprint(t.Err, &messages)
 	if needed := readFlags(d.How); needed != readFlags(how) && needed != "" {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)

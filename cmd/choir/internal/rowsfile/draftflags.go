@@ -14,7 +14,7 @@ type DraftFlags struct {
 	Filled     bool     `help:"Predict whether the label's cell has a value, such as a cancellation date." group:"Label and time:"`
 	Since      string   `help:"Predict the time from the date in this column to the date in the label. This column becomes the time column." placeholder:"COLUMN" group:"Label and time:"`
 	Time       string   `help:"The time column, which says when each prediction is made. A replay also accepts a column of numbers, such as years. Default: the earliest date that most rows have." placeholder:"COLUMN" group:"Label and time:"`
-	LabelDelay string   `help:"How long after a row's time its label is final, such as 30d. Younger rows are stored, but not used for training or evaluation." placeholder:"DURATION" group:"Label and time:"`
+	LabelDelay string   `help:"How long after a row's time its label is final, such as 30d, or 0. Younger rows are stored, but not used for training or evaluation. Required with --filled." placeholder:"DURATION" group:"Label and time:"`
 	Ignore     []string `help:"Do not use this column as an input. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Keep       []string `help:"Use this column as an input, even if it looks personal, and confirm that it is known at prediction time. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Key        []string `help:"A column that identifies each row, or none. Repeat the flag for a key of several columns. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
@@ -30,7 +30,7 @@ type DraftFlags struct {
 	Step       string   `help:"The period by which a forecast sums the rows: 1h, 1d, 7d or month. Default: the step of the series, or 1d for order lines." placeholder:"DURATION" group:"Label and time:"`
 
 	PublicValues []string `help:"Declare this column's values public, such as a catalogue or the names of classes. The schema then also lists those of fewer than three customers. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
-	Pending      []string `help:"A value of the label that means that the outcome is not known yet, such as shipped. Can be repeated." placeholder:"VALUE" sep:"none" group:"Label and time:"`
+	Pending      []string `help:"A value of the label that means that the outcome is not known yet, such as shipped, or none. Can be repeated. Required if --positive chooses among more than two values." placeholder:"VALUE" sep:"none" group:"Label and time:"`
 	Kind         []string `help:"Read a column as numeric, category, id, text, boolean, time or duration. Can be repeated. Default: inferred." placeholder:"COLUMN=KIND" sep:"none" group:"Columns:"`
 }
 
@@ -42,6 +42,15 @@ func (from *SchemaSource) inferOptions() infer.JointOptions {
 	from.summaries = cmp.Or(from.summaries, new([]infer.Summary))
 	return infer.JointOptions{DraftOptions: from.Draft, Choices: infer.Choices(from.DraftFlags),
 		AnyTime: from.Dated, Forecast: from.Draft.Assume, Summaries: from.summaries}
+}
+
+// refuseUnanswered returns an error if the draft has questions, unless an interview asks them.
+func (from SchemaSource) refuseUnanswered(d *infer.Draft) error {
+	if from.questions != nil {
+		*from.questions = d.Questions
+		return nil
+	}
+	return infer.Unanswered(d.Questions...)
 }
 
 // refuseDraftFlags returns an error if a flag would change a draft, although the user has supplied

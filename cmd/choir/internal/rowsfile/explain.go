@@ -88,11 +88,6 @@ func commentChoices(d *infer.Draft, guessed string) {
 // printGaps says what a draft lacks, which the table of its columns cannot show.
 func (from SchemaSource) printGaps(t *cli.Terminal, d *infer.Draft) {
 	s, notes := d.Schema, slices.Clip(d.Remarks)
-	label := s.LabelColumn()
-	if (label.OneOf != nil || label.Filled) && label.Pending == nil && s.LabelDelay == "" {
-		notes = append(notes, "if a no can still become a yes, pass --pending VALUE or, with a date "+
-			"column, a delay such as --label-delay 30d")
-	}
 	if slices.ContainsFunc(s.Columns, hashesText) && from.Encoder == "" {
 		notes = append(notes, "texts are read as "+encoderAdvice(d))
 	}

@@ -57,6 +57,7 @@ func (from SchemaSource) Confirmed() []string {
 func (from SchemaSource) draftQuietly(shops []shopsfile.Shop) (d interview.Draft, err error) {
 	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 	from.summaries = &d.Files
+	from.questions = &d.Questions
 	from.Show = func(table *columntable.Table) error {
 		d.Table = table
 		return nil
@@ -78,7 +79,7 @@ func (from *SchemaSource) field(flag string) any {
 		"since": &from.Since, "baskets": &from.Baskets, "time": &from.Time, "key": &from.Key,
 		"group": &from.Group, "owner": &from.Owner, "keep": &from.Keep, "ignore": &from.Ignore,
 		"kind": &from.Kind, "public-values": &from.PublicValues, "session": &from.Session,
-		"event": &from.Event, "search": &from.Search}[flag]
+		"event": &from.Event, "search": &from.Search, "label-delay": &from.LabelDelay}[flag]
 }
 
 func (from *SchemaSource) has(flag string) bool {

@@ -92,7 +92,14 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 		}
 	}
 	c.Columns, err = from.showColumns(t, d, joint.Settings[0].Positive, c.OpenRows)
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+	if err := from.refuseUnanswered(d); err != nil {
+		messages.Reset() // they describe a schema that the answers will change
+		return nil, err
+	}
+	return c, nil
 }
 
 // openFor opens a data file. If s is nil, the file is opened for schema inference. Otherwise it is

@@ -212,6 +212,9 @@ func checkDrafts(t *testing.T, cases map[string]draftCase) {
 	}
 }
 
+// final answers the questions about open rows.
+var final = DraftFlags{Pending: all("none"), LabelDelay: "0"}
+
 func all(texts ...string) []string { return texts }
 
 func TestDraftDerivesLabels(t *testing.T) {
@@ -219,18 +222,18 @@ func TestDraftDerivesLabels(t *testing.T) {
 	web, mall, olist := all(webShop(4001), webShop(4101)), all(mall()), all(deliveries())
 	const status = "Financial Status"
 	checkDrafts(t, map[string]draftCase{
-		"one status of three": {files: web, label: status, positive: "refunded",
+		"one status of three": {files: web, label: status, positive: "refunded", flags: final,
 			want: all(`Financial Status, kind: boolean.*oneOf: \[refunded\]`), not: all("with --positive")},
-		"two statuses": {files: web[:1], label: status, positive: "Refunded, voided",
+		"two statuses": {files: web[:1], label: status, positive: "Refunded, voided", flags: final,
 			want: all(`oneOf: \[refunded, voided\]`)},
-		"the label is found by its value": {files: web[:1], positive: "refunded",
+		"the label is found by its value": {files: web[:1], positive: "refunded", flags: final,
 			want: all("label: Financial Status")},
 		"three values across files": {files: all(labelled("paid lost"), labelled("paid void")),
-			label: "back", positive: "lost", jointOnly: true, want: all(`oneOf: \[lost\]`)},
+			label: "back", positive: "lost", flags: final, jointOnly: true, want: all(`oneOf: \[lost\]`)},
 		"a rare positive": {files: all(labelled("paid open") + "3.25,fraud\n"), label: "back",
-			positive: "fraud", want: all(`oneOf: \[fraud\]`), not: all("--missing")},
+			positive: "fraud", flags: final, want: all(`oneOf: \[fraud\]`), not: all("--missing")},
 		"a value with a comma": {files: all(labelled(`late lost "late,lost" fine`)), label: "back",
-			positive: "late,lost", want: all(`oneOf: \[.late,lost.\]`)},
+			positive: "late,lost", flags: final, want: all(`oneOf: \[.late,lost.\]`)},
 		"a value that no row has": {files: web, label: status, positive: "refunded,lost",
 			refusal: `no row has the value "lost".*"paid", "refunded", "voided"`},
 		"all values": {files: all(labelled("a b c")), label: "back", positive: "a,b,c",
@@ -238,18 +241,17 @@ func TestDraftDerivesLabels(t *testing.T) {
 		"two values": {files: mall, label: "rating", positive: "3", not: all("oneOf", "other value")},
 		"a guessed positive": {files: mall, label: "rating",
 			wantJoint: all(`\n1 +\d+ +yes\n`, `# true for the value "1"`)},
-		"filled": {files: web, label: "Cancelled at", flags: DraftFlags{Filled: true},
-			want: all("Cancelled at, kind: boolean.*filled: true, inherit: true", "--label-delay 30d")},
-		"Yes or nothing": {files: mall, label: "returned",
-			want: all("filled: true", `warning: column returned: the label is either "Yes" or empty`)},
-		"Yes or nothing, and a file without Yes": {label: "back", positive: "Yes",
+		"filled": {files: web, label: "Cancelled at", flags: DraftFlags{Filled: true, LabelDelay: "0"},
+			want: all("Cancelled at, kind: boolean.*filled: true, inherit: true"), not: all("labelDelay")},
+		"Yes or nothing": {files: mall, label: "returned", flags: final, want: all("filled: true")},
+		"Yes or nothing, and a file without Yes": {label: "back", positive: "Yes", flags: final,
 			files: all(labelled("Yes _ _"), labelled("_")), want: all("filled: true")},
 		"a delay": {files: mall, label: "returned", flags: DraftFlags{LabelDelay: "30d"},
 			want: all("labelDelay: 30d"), not: all("--label-delay")},
 		"a delay without dates": {files: all(labelled("yes no")), label: "back",
 			flags: DraftFlags{LabelDelay: "30d"}, refusal: "requires a date column"},
 		"an invalid delay": {files: mall, flags: DraftFlags{LabelDelay: "soon"},
-			refusal: "expected a positive duration"},
+			refusal: "expected a duration"},
 		"a single value": {files: mall, label: "shop", refusal: `it is "north" in every row`},
 		"a date": {files: append(olist, olist...), label: "delivered_at",
 			refusal: "--label delivered_at --since booked; .*--label delivered_at --filled"},
@@ -365,7 +367,7 @@ func TestDraftKeepsColumnsUsable(t *testing.T) {
 
 func TestDraftFlagsMustFit(t *testing.T) {
 	web := all(webShop(4001))
-	own := draftCase{files: web, label: "Financial Status", positive: "refunded"}
+	own := draftCase{files: web, label: "Financial Status", positive: "refunded", flags: final}
 	text, err := own.run(t, true)
 	if err != nil {
 		t.Fatal(err)
@@ -459,9 +461,8 @@ func TestDraftExplainsDoubtfulChoices(t *testing.T) {
 			want: all("name: 收货地址, kind: id.*hashed: true"), not: all("categories:")},
 		"few groups": {files: column("payment", cycle("card cash bill")), label: "back",
 			flags: DraftFlags{Group: "payment"}, want: all("the group column has only 3 values")},
-		"a status may change": {files: all(webShop(4001)), label: "Financial Status",
-			positive: "refunded",
-			want:     all("can still become a yes.*--label-delay 30d\n", "inherited")},
+		"a final status": {files: all(webShop(4001)), label: "Financial Status",
+			positive: "refunded", flags: final, want: all("inherited")},
 		"no key": {files: all(mall()), label: "returned", flags: DraftFlags{LabelDelay: "30d"},
 			want: all("no key or order number")},
 		"many ignored columns": {label: "back", wantJoint: all("(. +left out .*no values\n){9}"),

@@ -105,7 +105,8 @@ type SchemaSource struct {
 	Review func(SchemaSource, *cli.Terminal, *infer.Draft, []shopsfile.Shop) (*leakage.Report, error)
 	// Show, if not nil, receives the table of columns, which otherwise goes to standard error.
 	Show      func(*columntable.Table) error
-	summaries *[]infer.Summary // see infer.JointOptions
+	summaries *[]infer.Summary  // see infer.JointOptions
+	questions *[]infer.Question // if not nil, receives the draft's questions, which then stop nothing
 }
 
 // WriteSchema writes the schema that choir try drafts, or a copy of the user's, to the directory.

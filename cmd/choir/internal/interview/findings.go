@@ -1,0 +1,50 @@
+package interview
+
+import (
+	"fmt"
+
+	"choir.example/cmd/choir/internal/columntable"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/present/format"
+)
+
+// finding returns the question of the current draft that a flag answers, or nil.
+func (v *interview) finding(flag string) *infer.Question {
+	for _, q := range v.current.Questions {
+		if q.Flag == flag {
+			return &q
+		}
+	}
+	return nil
+}
+
+// askAbout shows a finding before its question.
+func (v *interview) askAbout(f *infer.Question, q question) ([]string, error) {
+	fmt.Fprintln(v.Out, format.OneLine(f.Column+": "+f.Finding+"."))
+	return v.ask(q)
+}
+
+func pendingQuestion(values, proposal []string) question {
+	return question{text: "Which values mean that the outcome is not known yet?", options: values,
+		several: true, words: none, proposal: proposal}
+}
+
+func (v *interview) askPending() ([]Flag, error) {
+	f := v.finding("pending")
+	if f == nil {
+		return nil, nil
+	}
+	label, _ := v.summary(f.Column)
+	answer, err := v.askAbout(f, pendingQuestion(columntable.ByFrequency(label.Counts), f.Proposal))
+	return flagsFor(f.Flag, answer), err
+}
+
+func (v *interview) askDelay() ([]Flag, error) {
+	f := v.finding("label-delay")
+	if f == nil {
+		return nil, nil
+	}
+	answer, err := v.askAbout(f, question{free: true, proposal: f.Proposal,
+		text: "How long does it take until a row's outcome is final, such as 30d or 0?"})
+	return flagsFor(f.Flag, answer), err
+}
