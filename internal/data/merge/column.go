@@ -27,6 +27,9 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 		}
 	}
 	uses = preferring(uses, func(u use) bool { return u.Kind != schemas.Key })
+	if c.names[0] == m.out.Label {
+		m.checkLabel(uses)
+	}
 	out = uses[0].Column
 	out.Name = c.names[0]
 	if out.Of == "" { // a derived column is not read from files
@@ -149,43 +152,21 @@ func generalise(c *schemas.Column, to schemas.Column) bool {
 	return true
 }
 
-// combineStatuses merges a label's false and pending values, after its true ones. A value that is
-// true for one party is true for all. Otherwise, one that is pending for one party is so for all.
+// combineStatuses merges a label's false and pending values, after its true ones.
 func (m *merger) combineStatuses(out *schemas.Column, u use) {
 	all := schemas.Column{Pending: slices.Concat(out.Pending, u.Pending)}
 	if out.NoneOf != nil && u.NoneOf != nil {
 		all.NoneOf = slices.Concat(out.NoneOf, u.NoneOf)
-	} else if out.NoneOf != nil || u.NoneOf != nil {
-		m.warn("not every draft has noneOf for column %s, so a new value will count as false", out.Name)
 	}
-	isPending := func(value string) bool { return schemas.Lists(all.Pending, value) }
-	if slices.ContainsFunc(out.Categories, isPending) {
-		schemas.SetList(m.out, out, slices.DeleteFunc(slices.Clone(out.Categories), isPending))
-	}
-	differ := !slices.Equal(out.Pending, u.Pending)
 	out.NoneOf, out.Pending = nil, nil
 	schemas.AddStatuses(out, &all)
-	if differ && out.Pending != nil {
-		m.warn("column %s is pending for other values in %s; it is now pending for %s", out.Name,
-			u.draft, schemas.QuotedList(out.Pending))
-	}
 }
 
 // combine adds a definition of the same kind to out.
 func (m *merger) combine(out *schemas.Column, u use) {
-	listed := len(out.Categories)
 	out.LongTail = out.LongTail || u.LongTail
 	widen(m.out, out, &u.Column)
-	if out.Name == m.out.Label && listed > 0 && len(out.Categories) == listed+len(u.Categories) &&
-		!schemas.IsFiller(out.Categories[0]) {
-		m.warn("the label %s has no value in %s that an earlier draft lists; different words for the "+
-			"same outcome or item count as different ones", out.Name, u.draft)
-	}
-	if !slices.Equal(out.OneOf, u.OneOf) {
-		out.OneOf = appendNew(out.OneOf, u.OneOf)
-		m.warn("column %s is true for other values in %s; it is now true for %s", out.Name, u.draft,
-			schemas.QuotedList(out.OneOf))
-	}
+	out.OneOf = appendNew(out.OneOf, u.OneOf)
 	m.combineStatuses(out, u)
 	if u.Zone != out.Zone {
 		if out.Zone == "" || out.Zone == "UTC" { // the default of a draft

@@ -16,6 +16,7 @@ type Options struct {
 	Name   string   // the merged schema's name
 	Ignore []string // columns to leave out
 	Keep   []string // columns to use although some drafts ignore them
+	AsIs   bool     // accept labels that may mean different things to the parties
 	// History and Horizon override those of the drafts. See infer.Choices.
 	History []string
 	Horizon string

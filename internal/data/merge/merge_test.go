@@ -36,6 +36,8 @@ func TestDrafts(t *testing.T) {
 	const text = "{name: c, kind: text, length: 8, buckets: 99, words: 1}"
 	list := func(of string) string { return "{name: c, kind: category, categories: [" + of + "]}" }
 	ids := func(of string) string { return "{name: c, kind: id, categories: [" + of + "]}" }
+	status := func(lists string) string { return "{name: c, " + lists + "}" + label }
+	lost := status("oneOf: [lost], noneOf: [paid, sent]")
 	const at, events = "{name: t, kind: time}, ", "|labelDelay: 7d, history: {by: [c]}"
 	const entity, forecast = at + "{name: c, entity: true}", "|history: {by: [c], step: 1d, horizon: "
 	for name, c := range map[string]struct {
@@ -100,7 +102,7 @@ func TestDrafts(t *testing.T) {
 			message: "read as a duration in days"},
 		"withheld items": {a: ids("(withheld 1), (withheld 2)"), b: ids("a, b"), want: ids("a, b")},
 		"withheld classes": {a: list("a, (withheld 2)") + label, b: list("b, (withheld 2)") + label,
-			want: list("a, b") + label},
+			options: Options{AsIs: true}, want: list("a, b") + label},
 		"one party ignores": {a: number, b: "|ignore: [c]", want: "|ignore: [c]",
 			message: "ignored in b"},
 		"kept": {a: number, b: "|ignore: [c]", options: Options{Keep: []string{"c"}},
@@ -108,6 +110,24 @@ func TestDrafts(t *testing.T) {
 		"unknown option": {options: Options{Keep: []string{"z"}}, want: "conflict", message: "--keep"},
 		"one party lacks": {b: "{name: c, kind: boolean, required: true}", want: flag,
 			message: "missing from a"},
+		"other words for an outcome": {a: lost, b: status("oneOf: [weg], noneOf: [da], pending: [bald]"),
+			want: status("oneOf: [lost, weg], noneOf: [paid, sent, da], pending: [bald]")},
+		"yes and no": {a: lost, b: status("oneOf: [lost, sent], noneOf: [paid]"), want: "conflict",
+			options: Options{AsIs: true}, message: `true for "sent" in b, but false in a`},
+		"yes and unlisted": {a: status("oneOf: [lost, void]"), b: status("oneOf: [lost]"),
+			want: "conflict", message: `true for "void" in a, but false in b`},
+		"pending and no": {a: lost, b: status("oneOf: [lost], noneOf: [paid], pending: [Sent]"),
+			want: "conflict", message: `pending for "Sent" in b, but final in a`},
+		"pending and a class": {a: list("x, sent") + label, want: "conflict", message: "same --pending",
+			b: status("kind: category, categories: [x, z], pending: [sent]")},
+		"one draft lacks noneOf": {a: lost, b: status("oneOf: [lost]"), want: "conflict",
+			message: "--as-is"},
+		"noneOf is given up": {a: lost, b: status("oneOf: [lost]"), options: Options{AsIs: true},
+			want: status("oneOf: [lost]")},
+		"no common class": {a: list("p, q") + label, b: list("r, s") + label, want: "conflict",
+			message: "--as-is"},
+		"own classes": {a: list("p, q") + label, b: list("r, s") + label, options: Options{AsIs: true},
+			want: list("p, q, r, s") + label},
 		"labels differ": {b: "|label: x", want: "conflict", message: "label is y in a, but x in b"},
 		"label kinds differ": {a: number + "|label: c",
 			b: `{name: c, kind: category, categories: ["1", many]}|label: c`, want: "conflict",

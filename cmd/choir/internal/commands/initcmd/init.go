@@ -36,6 +36,7 @@ type Command struct {
 	Keep    []string `help:"Use this column although some drafts ignore it. Can be repeated." placeholder:"COLUMN" sep:"none"`
 	History []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Default: those of all drafts." placeholder:"ENTITY"`
 	Horizon string   `help:"How far ahead to forecast: a number of steps, or a duration such as 7d. Default: the longest horizon of the drafts." placeholder:"N"`
+	AsIs    bool     `help:"Merge drafts whose labels have no class in common, or of which only some list the false values."`
 	Force   bool     `help:"Overwrite the files of an earlier choir init."`
 }
 
@@ -66,7 +67,7 @@ func (c *Command) Run(t *cli.Terminal) error {
 	}
 	schema, warnings, err := merge.Drafts(drafts,
 		merge.Options{Name: name, Ignore: c.Ignore, Keep: c.Keep, SameName: infer.SameName,
-			History: c.History, Horizon: c.Horizon})
+			History: c.History, Horizon: c.Horizon, AsIs: c.AsIs})
 	if err != nil {
 		return usererr.WithHint(fmt.Errorf("the drafts conflict:\n%w", err), "ask the parties for "+
 			"corrected drafts, or leave out a column with --ignore COLUMN")
