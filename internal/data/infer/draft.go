@@ -54,11 +54,10 @@ type Draft struct {
 	Key   []string
 	Owner string
 
-	local        []string          // see LocalColumns
-	allLabels    []string          // see WithAllLabels
-	inherited    []string          // see inherits
-	numbers      []string          // the candidates for History.Number, best first
-	leakWarnings map[string]string // the entries of Warnings that Exclude withdraws, by column
+	local     []string // see LocalColumns
+	allLabels []string // see WithAllLabels
+	inherited []string // see inherits
+	numbers   []string // the candidates for History.Number, best first
 }
 
 // DraftOptions holds the caller's options for inferring a schema.

@@ -30,13 +30,18 @@ func Exclude(d *Draft, name, why string) {
 	d.excludeFromHistory(name)
 }
 
-// Reveals reports whether an input alone predicts the label so well that the draft warns of it.
-func Reveals(d *Draft, column string) bool { return d.leakWarnings[column] != "" }
+// Reveals reports whether an input alone predicts the label so well that the draft asks about it.
+func Reveals(d *Draft, column string) bool {
+	return slices.ContainsFunc(d.Questions, asksAboutLeak(column))
+}
+
+func asksAboutLeak(column string) func(Question) bool {
+	return func(q Question) bool { return q.Flag == "keep" && q.Column == column }
+}
 
 func (d *Draft) withdrawLeakWarning(name string) {
 	delete(d.Notes, name)
-	d.Warnings = slices.DeleteFunc(d.Warnings,
-		func(w string) bool { return w == d.leakWarnings[name] })
+	d.Questions = slices.DeleteFunc(d.Questions, asksAboutLeak(name))
 }
 
 // Include makes an ignored column an input, as its Ignored.As suggests, and records why. The

@@ -288,7 +288,7 @@ func TestDraftLabels(t *testing.T) {
 }
 
 // Column x leaks the label y. Column z is a good, legitimate predictor, and w is noise.
-func TestDraftWarnsOfLeaks(t *testing.T) {
+func TestDraftAsksAboutLeaks(t *testing.T) {
 	tier.Long.Require(t)
 	for name, pair := range map[string]func(z float64, r *rand.Rand) (x, y any){
 		"a refund": func(z float64, r *rand.Rand) (x, y any) {
@@ -318,9 +318,8 @@ func TestDraftWarnsOfLeaks(t *testing.T) {
 				x, y := pair(z, r)
 				return []any{x, z, r.Float64(), y}
 			}), infer.DraftOptions{Label: "y"})
-		if len(d.Warnings) != 1 || !strings.HasPrefix(d.Warnings[0], "column x: ") ||
-			!strings.Contains(d.Notes["x"], "possible label leakage") {
-			t.Errorf("%s: %q", name, d.Warnings)
+		if len(d.Questions) != 1 || !infer.Reveals(d, "x") {
+			t.Errorf("%s: %q", name, d.Questions)
 		}
 	}
 }

@@ -13,12 +13,12 @@ const (
 	// Ignore an id column that explains less than this fraction of the label's variance, because it
 	// would only cause overfitting.
 	minExplained = .02
-	// In classification, warn of label leakage if a column explains more than this fraction of the
+	// In classification, suspect label leakage if a column explains more than this fraction of the
 	// label's variance.
 	leakShare = .7
-	// In regression, warn of label leakage only above this fraction. It is higher than in
+	// In regression, suspect label leakage only above this fraction. It is higher than in
 	// classification, because strong predictors are often legitimate.
-	leakShareOfRank = .95
+	leakShareOfRank = .99
 )
 
 // rowsPerID is the minimum average number of rows per id for an id column to be a useful feature.
@@ -63,8 +63,8 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 				return err
 			}
 		}
-		if p.ignored == "" {
-			p.warnOfLeak(p.score, label, out)
+		if p.ignored == "" && !p.kept {
+			p.askAboutLeak(p.score, label, out)
 		}
 	}
 	bare := !slices.ContainsFunc(others,
@@ -140,20 +140,14 @@ func (p *profile) choose(explained float64, enough bool) {
 	}
 }
 
-// warnOfLeak warns of label leakage if the column predicts the label well on its own.
-func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
+// askAboutLeak asks about a column that predicts the label well on its own.
+func (p *profile) askAboutLeak(explained float64, label *profile, out *Draft) {
 	if explained < leakShare ||
 		label.column.Kind == schemas.Numeric && explained < leakShareOfRank {
 		return
 	}
-	text := fmt.Sprintf("possible label leakage: this column alone explains %.0f %% of the label's "+
-		"variation; ignore the column unless its value is known at prediction time", 100*explained)
-	out.Notes[p.name] = "warning: " + text
-	if out.leakWarnings == nil {
-		out.leakWarnings = map[string]string{}
-	}
-	out.leakWarnings[p.name] = fmt.Sprintf("column %s: %s", p.name, text)
-	out.Warnings = append(out.Warnings, out.leakWarnings[p.name])
+	out.Questions = append(out.Questions, LeakQuestion(p.name, fmt.Sprintf("possible label leakage: "+
+		"this column alone explains %.0f %% of the label's variation", 100*explained)))
 }
 
 // addTimeParts adds derived columns for the time components (hour, weekday, month) that vary in the

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/usererr"
 )
 
@@ -15,6 +16,13 @@ type Question struct {
 	Proposal []string // the values of the flag that the data suggest
 	Finding  string
 	Hint     string
+}
+
+// LeakQuestion asks whether an input is known at prediction time.
+func LeakQuestion(column, finding string) Question {
+	return Question{Flag: "keep", Column: column, Finding: finding,
+		Hint: "pass " + dialects.FlagText("ignore", column) + " if its value can change after the " +
+			"prediction, and otherwise " + dialects.FlagText("keep", column)}
 }
 
 // Unanswered returns one error for all the questions, or nil if there are none.

@@ -168,7 +168,7 @@ func (v *interview) askInputs() (flags []Flag, err error) {
 	var others []columntable.Column
 	confirmed := 0
 	for _, c := range columns {
-		if confirmed >= maxConfirmed && !c.LaterDate && c.Suspect == "" {
+		if confirmed >= maxConfirmed && !c.LaterDate && !c.Revealing && c.Suspect == "" {
 			others = append(others, c)
 			continue
 		}

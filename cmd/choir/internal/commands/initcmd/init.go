@@ -77,7 +77,6 @@ func (c *Command) Run(t *cli.Terminal) error {
 	}
 	schema.TestSplit = !schemas.HasTextLabel(schema) // choir node compare cannot run a trainer
 	schema.LogPredictions = schemas.CanLogPredictions(schema)
-	warnings = append(warnings, c.draftWarnings(schema)...)
 	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
 		purpose: cmp.Or(c.Purpose, "to predict "+schema.Label)}
 	if j.masked() {

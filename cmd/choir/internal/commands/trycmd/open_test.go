@@ -103,7 +103,7 @@ func draft(c *Command, t *cli.Terminal, shops []shopsfile.Shop) (*rowsfile.Share
 	return rowsfile.DraftShared(t, shops, c.source(t, rowsfile.NewOutput("shops", "out", "", false)))
 }
 
-func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {
+func TestAnExcludedOrKeptColumnNeedsNoFurtherAnswer(t *testing.T) {
 	t.Chdir(t.TempDir())
 	text := "kg,refund,returned\n"
 	for i := range 300 {
@@ -121,7 +121,7 @@ func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {
 		if err == nil {
 			_, err = draft(c, terminal, shops)
 		}
-		if err != nil || strings.Contains(stderr.String(), "possible label leakage") != (keep != nil) {
+		if err != nil || strings.Contains(stderr.String(), "possible label leakage") {
 			t.Errorf("--keep %v: %v\n%s", keep, err, &stderr)
 		}
 	}

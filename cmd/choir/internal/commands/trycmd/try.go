@@ -130,6 +130,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			r.Unconfirmed = append(r.Unconfirmed, input.Name)
 		}
 	}
+	if err := r.CheckLeak(); err != nil {
+		return err
+	}
 	if chain.PersonalNodes {
 		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
 			"for the whole file. Otherwise, each person's identifier would appear in %s, and the audit "+

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
 )
@@ -15,6 +16,8 @@ type Leak struct {
 	// Columns lists all the columns that the model relies on heavily, starting with Column.
 	Columns []string `json:"columns,omitempty"`
 	Warning string   `json:"warning"`
+
+	finding string // set if Column could be left out
 }
 
 const (
@@ -90,6 +93,10 @@ func (r *Result) detectLeak(nodes []node) *Leak {
 			leak.Columns = append(leak.Columns, c.Column)
 		}
 	}
+	if !isOnlyText(m.data.Schema, top.Column) {
+		leak.finding = fmt.Sprintf("%s %v is suspiciously good, and the model relies most on this column",
+			r.metricTitle(), m.Federated)
+	}
 	text += fmt.Sprintf("The model relies most on column %s, which may leak the label. ", top.Column)
 	if others := leak.Columns[1:]; len(others) > 0 {
 		text += fmt.Sprintf("So may %s. ", strings.Join(others, ", "))
@@ -101,12 +108,25 @@ func (r *Result) detectLeak(nodes []node) *Leak {
 	return leak
 }
 
+// CheckLeak returns an error if a suspiciously good model relies most on an input that is listed in
+// r.Unconfirmed.
+func (r *Result) CheckLeak() error {
+	if r.Leak == nil || r.Leak.finding == "" || !slices.Contains(r.Unconfirmed, r.Leak.Column) {
+		return nil
+	}
+	return infer.Unanswered(infer.LeakQuestion(r.Leak.Column, r.Leak.finding))
+}
+
+func isOnlyText(s *schemas.Schema, column string) bool {
+	texts := slices.DeleteFunc(slices.Clone(s.Columns),
+		func(c schemas.Column) bool { return c.Kind != schemas.Text })
+	return len(texts) == 1 && texts[0].Name == column
+}
+
 // leakHint returns advice for a column that may leak the label. It does not suggest ignoring the
 // only text column, because the model is expected to rely on it.
 func leakHint(s *schemas.Schema, column string) string {
-	texts := slices.DeleteFunc(slices.Clone(s.Columns),
-		func(c schemas.Column) bool { return c.Kind != schemas.Text })
-	if len(texts) == 1 && texts[0].Name == column {
+	if isOnlyText(s, column) {
 		return "Check whether the column contains duplicate texts, or texts written after the label " +
 			"was known."
 	}
