@@ -2,6 +2,7 @@ package interview
 
 import (
 	"fmt"
+	"slices"
 
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/internal/data/infer"
@@ -47,4 +48,18 @@ func (v *interview) askDelay() ([]Flag, error) {
 	answer, err := v.askAbout(f, question{free: true, proposal: f.Proposal,
 		text: "How long does it take until a row's outcome is final, such as 30d or 0?"})
 	return flagsFor(f.Flag, answer), err
+}
+
+// askLateTime asks about a time column that open rows lack.
+func (v *interview) askLateTime() ([]Flag, error) {
+	f := v.finding("time")
+	if f == nil {
+		return nil, nil
+	}
+	answer, err := v.askAbout(f, question{text: "Is " + f.Column + " known before the prediction?",
+		words: []string{yes, no}, proposal: []string{no}})
+	if slices.Contains(answer, yes) {
+		return []Flag{{"time", f.Column}}, nil
+	}
+	return []Flag{{"ignore", f.Column}}, err
 }

@@ -58,8 +58,8 @@ func Run(ctx context.Context, c Config) ([]Flag, error) {
 		return nil, err
 	}
 	for _, question := range []func() ([]Flag, error){
-		v.askLabel, v.askPending, v.askTime, v.askSession, v.askEvent, v.askSearch, v.askKey,
-		v.askGroup, v.askCustomer, v.askDelay, v.askInputs, v.askPersonal,
+		v.askLabel, v.askPending, v.askTime, v.askLateTime, v.askSession, v.askEvent, v.askSearch,
+		v.askKey, v.askGroup, v.askCustomer, v.askDelay, v.askInputs, v.askPersonal,
 	} {
 		if err := v.settle(question); err != nil {
 			return nil, err

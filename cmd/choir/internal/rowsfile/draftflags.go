@@ -55,9 +55,16 @@ func (from SchemaSource) refuseUnanswered(d *infer.Draft) error {
 
 // refuseDraftFlags returns an error if a flag would change a draft, although the user has supplied
 // a schema. --owner may repeat what the schema says, and a replay orders its rows by --time.
+// --keep and --label-delay 0 answer the questions of the leakage check.
 func (from SchemaSource) refuseDraftFlags() error {
 	flags := from.DraftFlags
 	flags.Owner = ""
+	if from.Review != nil {
+		flags.Keep = nil
+		if infer.IsNoDelay(flags.LabelDelay) {
+			flags.LabelDelay = ""
+		}
+	}
 	if from.Dated {
 		flags.Time = ""
 	}

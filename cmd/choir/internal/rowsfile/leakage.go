@@ -19,7 +19,8 @@ func (from SchemaSource) CheckLeakage(
 	t *cli.Terminal, d *infer.Draft, shops []shopsfile.Shop,
 ) (*leakage.Report, error) {
 	cfg := leakage.Config{NodesBy: from.Draft.NodesBy, Keep: from.Keep,
-		Fixed: from.Schema != "" || from.keepLate}
+		Fixed: from.Schema != "" || from.keepLate, TimeChosen: from.Time != "" || from.Since != "",
+		DelayChosen: from.LabelDelay != "" || d.Schema.LabelDelay != ""}
 	for _, s := range shops {
 		format, how, err := readers.Configure(s.Read)
 		if err != nil {
@@ -47,6 +48,7 @@ func (from SchemaSource) CheckLeakage(
 		fmt.Fprintln(t.Err, "note: --open has no effect, because no input of this schema can be checked")
 	case r != nil:
 		printFindings(t, r)
+		d.Questions = append(d.Questions, r.Questions()...)
 	}
 	return r, nil
 }

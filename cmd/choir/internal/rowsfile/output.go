@@ -3,7 +3,6 @@ package rowsfile
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -98,7 +97,7 @@ type SchemaSource struct {
 	NoCustomers bool
 
 	Open     []string // files of open rows, for CheckLeakage
-	keepLate bool     // CheckLeakage only warns
+	keepLate bool     // CheckLeakage excludes nothing
 
 	// Review, if not nil, is called before the table of columns is shown and the schema becomes
 	// text. The shops have their format options by then. It may change an inferred draft.
@@ -122,10 +121,6 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	}
 	from.Review = SchemaSource.reviewForReplay
 	d, err := DraftShared(t, []shopsfile.Shop{{File: from.File}}, from)
-	if errors.Is(err, leakage.ErrNoInputs) {
-		from.keepLate = true
-		return o.WriteSchema(t, from)
-	}
 	if err != nil {
 		return dialects.Options{}, err
 	}

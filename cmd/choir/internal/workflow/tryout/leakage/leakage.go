@@ -33,6 +33,9 @@ type Config struct {
 	NodesBy string   // the column that names each row's shop; may be empty
 	Keep    []string // inputs that the user confirmed; they are never excluded
 	Fixed   bool     // the user wrote the schema, so Review must not change it
+
+	TimeChosen  bool // the user named the time column
+	DelayChosen bool // the user stated the label delay, which may be 0
 }
 
 // minOpenRows is the minimum number of open rows for a check. Fewer rows without a label may be
@@ -54,7 +57,7 @@ func Review(d *infer.Draft, c Config) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Rows: len(t.open), config: c}
+	r := &Report{Rows: len(t.open), label: d.Schema.Label, config: c}
 	if t.group != nil {
 		r.group = t.group.Name
 	}

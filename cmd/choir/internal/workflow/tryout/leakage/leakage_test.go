@@ -198,13 +198,13 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 
 func lateX(o order) any { return when[any](o.open, "", o.IntN(9)) }
 
-func TestKeepAndAFixedSchemaOnlyWarn(t *testing.T) {
+func TestKeepAndAFixedSchemaExcludeNothing(t *testing.T) {
 	files := []File{write(t, export(1, 500, from(400), lateX))}
 	for _, c := range []Config{{Files: files, Keep: []string{"X"}}, {Files: files, Fixed: true}} {
 		d := draft(t, number)
 		r := review(t, d, c)
 		if len(d.Schema.Ignore) > 0 || r.Excluded != nil || len(r.Warnings()) != 1 ||
-			!strings.Contains(r.Summary(), "but kept") {
+			(r.Questions() != nil) != c.Fixed || !strings.Contains(r.Summary(), "but kept") {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -239,8 +239,12 @@ func TestOpenFiles(t *testing.T) {
 		}
 	}
 	r := review(t, draft(t, number), Config{Files: files, Open: lines("kg\n", "%d")})
-	if r.LacksTime != "at" || len(r.Warnings()) != 1 {
+	if q := r.Questions(); r.LacksTime != "at" || len(q) != 1 || q[0].Flag != "time" {
 		t.Errorf("no time: %+v", r)
+	}
+	r.config.TimeChosen = true
+	if r.Questions() != nil {
+		t.Errorf("a chosen time: %+v", r.Questions())
 	}
 	for want, open := range map[error][]File{ErrOtherFile: lines("a,b\n", "1,%d"),
 		ErrNoInputs: lines("at,b\n", "2026-01-01,%d")} {

@@ -2,6 +2,7 @@ package leakage
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"choir.example/internal/eval/livequality"
@@ -72,7 +73,25 @@ func (t *table) reviewPairs(r *Report) map[*column]Finding {
 			copies[one] = true
 		}
 		r.Unfinished = len(copies)
+		r.unfinishedAges = t.agesOf(labelled)
 		t.labelled = slices.DeleteFunc(t.labelled, func(r *row) bool { return copies[r] })
 	}
 	return changes
+}
+
+// agesOf returns the seconds from each dated row to the newest labelled row, in increasing order.
+func (t *table) agesOf(rows []*row) (ages []float64) {
+	newest := math.Inf(-1)
+	for _, r := range t.labelled {
+		if r.time > newest { // false for NaN
+			newest = r.time
+		}
+	}
+	for _, r := range rows {
+		if !math.IsNaN(r.time) {
+			ages = append(ages, newest-r.time)
+		}
+	}
+	slices.Sort(ages)
+	return ages
 }

@@ -40,8 +40,12 @@ func TestAnExportThatIncludesItsOpenOrders(t *testing.T) {
 			Open: orders(t, c.firstOpen, c.firstOpen+300, status)})
 		copies := 2000 - c.firstOpen
 		if verdictOf(r) != "excluded" || r.Unfinished != copies ||
-			strings.Contains(fmt.Sprint(r.Warnings()), "--label-delay") != (copies > 0) {
+			strings.Contains(fmt.Sprint(r.Questions()), "d, which covers them") != (copies > 0) {
 			t.Errorf("%s: %+v", name, r)
+		}
+		r.config.DelayChosen = true
+		if r.Questions() != nil {
+			t.Errorf("%s, with a delay: %+v", name, r.Questions())
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/present/format"
 )
 
@@ -28,7 +30,10 @@ type Report struct {
 	LacksTime string    `json:"lacks_time,omitempty"` // the time column, if open rows lack it
 
 	group  string // the group column, if any
+	label  string
 	config Config
+
+	unfinishedAges []float64 // the seconds from each such row to the newest one, in increasing order
 }
 
 // Finding says how a column differs between open and labelled rows.
@@ -84,7 +89,7 @@ func (r *Report) Summary() string {
 		text += " and found no input that is known only afterwards"
 	}
 	if r.Unfinished > 0 {
-		text += "; some labelled rows are still open, so use --label-delay"
+		text += "; some labelled rows are still open"
 	}
 	if r.Rows < fewOpenRows {
 		text += "; so few rows can miss a column that is rarely filled"
@@ -92,26 +97,58 @@ func (r *Report) Summary() string {
 	return text
 }
 
-// Warnings returns the findings that the user should act on.
-func (r *Report) Warnings() (all []string) {
-	if r.LacksTime != "" {
-		all = append(all, fmt.Sprintf("open rows lack the time column %s, so predictions will lack the "+
-			"inputs that are derived from it; export it, or choose an earlier date with --time",
-			r.LacksTime))
+// Questions returns the findings that the user must answer.
+func (r *Report) Questions() (all []infer.Question) {
+	c := r.config
+	if r.LacksTime != "" && !c.keeps(r.LacksTime) && !c.TimeChosen {
+		q := infer.Question{Flag: "time", Column: r.LacksTime,
+			Finding: "open rows lack this time column, so predictions would lack the inputs that are " +
+				"derived from it",
+			Hint: "choose an earlier date with --time COLUMN, or pass " +
+				dialects.FlagText("ignore", r.LacksTime) + "; if predictions will have it, pass " +
+				dialects.FlagText("time", r.LacksTime)}
+		if c.Fixed {
+			q.Hint = "choose an earlier date in the schema; if predictions will have this one, pass " +
+				dialects.FlagText("keep", r.LacksTime)
+		}
+		all = append(all, q)
 	}
-	if r.Unfinished > 0 {
-		all = append(all, fmt.Sprintf("at least %d labelled rows seem to be still open, but count as if "+
-			"their label were final, which distorts the model and its metrics; remove them from the "+
-			"export, or pass a --label-delay that covers them, such as 30d", r.Unfinished))
-	}
-	fix := "remove --keep"
-	if r.config.Fixed {
-		fix = "move the column to the schema's ignore list"
+	if r.Unfinished > 0 && !c.DelayChosen {
+		all = append(all, r.delayQuestion())
 	}
 	for _, f := range r.Kept {
-		all = append(all, fmt.Sprintf("column %s seems to be known only afterwards: %s; unless "+
-			"predictions will have it, %s", f.Column, f.Reason, fix))
+		if !c.keeps(f.Column) {
+			all = append(all, infer.Question{Flag: "keep", Column: f.Column,
+				Finding: "it seems to be known only afterwards: " + f.Reason,
+				Hint: "move the column to the schema's ignore list; if predictions will have it, pass " +
+					dialects.FlagText("keep", f.Column)})
+		}
 	}
+	return all
+}
+
+func (r *Report) delayQuestion() infer.Question {
+	delay, fix := infer.DelayCovering(r.unfinishedAges), "remove them from the export"
+	switch {
+	case delay == "0":
+	case r.config.Fixed:
+		fix = "add \"labelDelay: " + delay + "\" to the schema"
+	default:
+		fix = "pass --label-delay " + delay + ", which covers them"
+	}
+	return infer.Question{Flag: "label-delay", Column: r.label, Proposal: []string{delay},
+		Finding: fmt.Sprintf("at least %d labelled rows seem to be still open, but would count as final",
+			r.Unfinished),
+		Hint: fix + "; or pass --label-delay 0 if their labels are final"}
+}
+
+// Warnings returns the findings that the user should review.
+func (r *Report) Warnings() (all []string) {
+	for _, f := range r.Kept {
+		all = append(all, fmt.Sprintf("column %s seems to be known only afterwards: %s; unless "+
+			"predictions will have it, remove --keep", f.Column, f.Reason))
+	}
+	fix := "move the column to the schema's ignore list"
 	for _, f := range r.Suspects {
 		if !r.config.Fixed {
 			fix = fmt.Sprintf("pass --ignore %q, and otherwise --keep %[1]q", f.Column)
