@@ -150,10 +150,11 @@ type drafter struct {
 	partial     bool  // whether the rows are those of one of several files
 	fileEnds    []int // for pooled rows, the number of rows up to the end of each file
 	inherits    inheritance
-	remarked    []string // see collection.remarked
-	hasKinds    bool     // whether inferEachKind has succeeded
-	warnings    []string // warnings about the label
-	separator   rune     // 0 for JSON
+	remarked    []string   // see collection.remarked
+	hasKinds    bool       // whether inferEachKind has succeeded
+	warnings    []string   // warnings about the label
+	questions   []Question // questions about the label
+	separator   rune       // 0 for JSON
 	columns     []*profile
 	byName      map[string]int
 	rows        int
@@ -213,7 +214,7 @@ func (d *drafter) draft() (*Draft, error) {
 	d.warnOfFewGroups()
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
 		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{},
-		Warnings: d.warnings}
+		Warnings: d.warnings, Questions: d.questions}
 	for _, p := range d.columns {
 		if p != label && d.options.Label == "" && label.event == 0 && p.canBeLabel(d.rows) {
 			out.Labels = append(out.Labels, p.name)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 )
 
@@ -28,12 +29,6 @@ const rowsPerID = 3
 func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 	if label.column.Kind == schemas.Text {
 		return d.chooseTextInputs(label, out)
-	}
-	if label.column.Kind == schemas.ID {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: the label has more than %d "+
-			"distinct values, which only a recommender can predict; add customer and time columns to "+
-			"train a recommender, or merge the values into fewer classes",
-			label.name, schemas.MaxCategories))
 	}
 	target, when := newTarget(label), d.timeColumn()
 	if group := d.groupColumn(); group != nil {
@@ -93,7 +88,20 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 	if when != nil {
 		d.addTimeParts(when, out)
 	}
+	if label.column.Kind == schemas.ID && !hasSequence(out.Schema) {
+		out.Questions = append(out.Questions, Question{Column: label.name,
+			Finding: fmt.Sprintf("the label has more than %d distinct values, so it cannot be predicted "+
+				"as a class", schemas.MaxCategories),
+			Hint: "if it is a number, pass " + dialects.FlagText("kind", label.name+"=numeric") +
+				", and --pending VALUE for each remark; if it names purchased items, pass --baskets"})
+	}
 	return nil
+}
+
+// hasSequence reports whether a schema has a list of ids, from which a model can recommend.
+func hasSequence(s *schemas.Schema) bool {
+	return slices.ContainsFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Sequence })
 }
 
 // hasPhrases reports whether a column that seemed to hold ids holds short texts instead. The main

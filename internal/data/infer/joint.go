@@ -175,6 +175,10 @@ func (c *collection) draft() (*Draft, error) {
 		return nil, err
 	}
 	c.askAboutOpenRows(all, out)
+	if c.files[0].how.AsIs {
+		out.Questions = slices.DeleteFunc(out.Questions,
+			func(q Question) bool { return q.Flag == "as-is" })
+	}
 	c.openCategories(out.Schema)
 	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, out.Warnings)
 	out.Remarks = append(out.Remarks, named(c.eventRemark)...)
@@ -214,7 +218,7 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 			return nil, nil, err
 		}
 	}
-	label, warnings, err := c.label()
+	label, questions, err := c.label()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -228,7 +232,10 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 	}
 	c.addAliases(out)
 	out.How = readers.CSV{}
-	out.Warnings = slices.Concat(warnings, c.differenceWarnings(out.Schema), out.Warnings)
+	out.Warnings = slices.Concat(c.differenceWarnings(out.Schema), out.Warnings)
+	if !out.Schema.Baskets && !hasSequence(out.Schema) { // each shop may have its own items
+		out.Questions = append(out.Questions, questions...)
+	}
 	return all, out, nil
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // label returns the label column and sets each file's positive class.
-func (c *collection) label() (label *sharedColumn, warnings []string, err error) {
+func (c *collection) label() (label *sharedColumn, questions []Question, err error) {
 	if label, err = c.findLabel(); err != nil {
 		return nil, nil, err
 	}
@@ -53,8 +53,8 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 		return label, nil, nil
 	}
 	if positive == "" {
-		warnings, err = c.compareLabels(label)
-		return label, warnings, err
+		questions, err = c.compareLabels(label)
+		return label, questions, err
 	}
 	return label, nil, c.givePositive(label, positive)
 }
@@ -154,9 +154,9 @@ func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	return nil
 }
 
-// compareLabels returns an error if the label has different kinds in two files, and a warning if
+// compareLabels returns an error if the label has different kinds in two files, and a question if
 // two files have no class in common.
-func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err error) {
+func (c *collection) compareLabels(label *sharedColumn) (questions []Question, err error) {
 	if label.every((*profile).isBoolean) {
 		return nil, nil
 	}
@@ -175,14 +175,15 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 				return nil, usererr.WithKind(fmt.Errorf("%s: column %s contains text, but is numeric in %s",
 					there, b.name, here), validate.ErrMissingWord)
 			case i < j && !a.fits(schemas.Numeric) && len(a.words) > 1 && len(b.words) > 1 &&
-				warnings == nil && !slices.ContainsFunc(a.nonNullWords(), known):
-				warnings = append(warnings, fmt.Sprintf("column %s: %s and %s have no class in common; if "+
-					"the files name the same classes differently, use the same names in both files",
-					label.name, here, there))
+				questions == nil && !slices.ContainsFunc(a.nonNullWords(), known):
+				questions = append(questions, Question{Flag: "as-is", Column: label.name,
+					Finding: fmt.Sprintf("%s and %s have no class in common", here, there),
+					Hint: "use the same names in both files, or list each file's word for yes in " +
+						"--positive; if the classes differ, pass --as-is"})
 			}
 		}
 	}
-	return warnings, nil
+	return questions, nil
 }
 
 // checkPendingValues returns an error if a value of --pending seems to be mistyped. Any other value

@@ -173,8 +173,10 @@ func (d *drafter) limitNegatives(p *profile, r durationRange, values int) {
 		d.warn(p, fmt.Sprintf("the duration is negative in %s; training treats it as 0",
 			format.Count(r.negative, "row")))
 	} else if r.negative > 0 {
-		d.warn(p, fmt.Sprintf("the duration is negative in %d of %d rows, so the model may predict "+
-			"negative values; unless that is intended, check its start and its end", r.negative, values))
+		d.questions = append(d.questions, Question{Flag: "as-is", Column: p.name,
+			Finding: fmt.Sprintf("the duration is negative in %d of %d rows", r.negative, values),
+			Hint: "check its start, which --since names, and its end; if the model should predict " +
+				"negative values, pass --as-is"})
 	}
 	p.setElapsedRange(r.low, r.high)
 }

@@ -1,6 +1,7 @@
 package interview
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -62,4 +63,20 @@ func (v *interview) askLateTime() ([]Flag, error) {
 		return []Flag{{"time", f.Column}}, nil
 	}
 	return []Flag{{"ignore", f.Column}}, err
+}
+
+// askAsIs asks about the findings that --as-is accepts. Any other remedy changes the files.
+func (v *interview) askAsIs() (flags []Flag, err error) {
+	for _, f := range v.current.Questions {
+		if f.Flag != "as-is" {
+			continue
+		}
+		answer, err := v.askAbout(&f,
+			question{text: "Is that correct?", words: []string{yes, no}, proposal: []string{no}})
+		if !slices.Contains(answer, yes) {
+			return nil, cmp.Or(err, infer.Unanswered(f))
+		}
+		flags = []Flag{{Name: f.Flag}}
+	}
+	return flags, nil
 }

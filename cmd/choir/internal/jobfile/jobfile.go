@@ -166,7 +166,7 @@ func newSubmission(
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
 		}
 		if err := rowsfile.CheckLabelListed(table); err != nil {
-			fmt.Fprintf(stderr, "%s: warning: %v\n", path, err)
+			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		settings := tablespec.Of(table)
 		if settings.Local, err = rowsfile.LocalColumns(s.SchemaFile); err != nil {

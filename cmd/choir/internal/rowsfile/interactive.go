@@ -79,7 +79,8 @@ func (from *SchemaSource) field(flag string) any {
 		"since": &from.Since, "baskets": &from.Baskets, "time": &from.Time, "key": &from.Key,
 		"group": &from.Group, "owner": &from.Owner, "keep": &from.Keep, "ignore": &from.Ignore,
 		"kind": &from.Kind, "public-values": &from.PublicValues, "session": &from.Session,
-		"event": &from.Event, "search": &from.Search, "label-delay": &from.LabelDelay}[flag]
+		"event": &from.Event, "search": &from.Search, "label-delay": &from.LabelDelay,
+		"as-is": &from.Flags.AsIs}[flag]
 }
 
 func (from *SchemaSource) has(flag string) bool {

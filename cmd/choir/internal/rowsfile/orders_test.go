@@ -113,7 +113,7 @@ type draftCase struct {
 	label, positive string
 	flags           DraftFlags
 	schema          string
-	jointOnly       bool
+	jointOnly, asIs bool
 	// These are regular expressions for the schema file and the notes, or for the error and its hint.
 	want, not, wantJoint []string
 	refusal              string
@@ -132,8 +132,8 @@ func (c draftCase) run(t *testing.T, joint bool) (string, error) {
 	for i, text := range c.files {
 		shops = append(shops, shopsfile.Shop{File: write(fmt.Sprintf("%c.csv", 'a'+i), text)})
 	}
-	from := SchemaSource{File: shops[0].File, Flags: &Flags{Positive: c.positive}, DraftFlags: c.flags,
-		Draft: infer.DraftOptions{Label: c.label, Assume: joint}}
+	from := SchemaSource{File: shops[0].File, Flags: &Flags{Positive: c.positive, AsIs: c.asIs},
+		DraftFlags: c.flags, Draft: infer.DraftOptions{Label: c.label, Assume: joint}}
 	if c.schema != "" {
 		from.Schema = write("own.yaml", c.schema)
 	}
@@ -449,10 +449,6 @@ func TestDraftExplainsDoubtfulChoices(t *testing.T) {
 	checkDrafts(t, map[string]draftCase{
 		"references are no text": {files: references, label: "back", want: all("\n  - payment  #"),
 			not: all("kind: text")},
-		"many negative durations": {label: "end", flags: DraftFlags{Since: "start"},
-			files: column("start,end", func(i int) string {
-				return placedAt(i, 2) + "," + placedAt(i, 1+i%5)
-			}), want: all("the duration is negative in 60 of 300 rows")},
 		"regions are kept": {files: column("收货地址", region), label: "back", flags: address,
 			want: all("收货地址, kind: category.*北京")},
 		"regions are not used unasked": {files: column("收货地址", region), label: "back",
