@@ -11,11 +11,11 @@ import (
 
 // BacktestKey returns the lines of a job file that record the best model's result on the test rows.
 // It is the result behind the verdict: that of the model as nodes would serve it.
-// BacktestKey returns nil unless the test rows are the newest rows.
+// BacktestKey returns nil unless the test rows are the newest rows, after any gap that they need.
 func (r *Result) BacktestKey() []byte {
 	served := r.BestModel.Federated
 	value, baseline := served.Primary(), r.Baseline.Primary()
-	if !r.Split.Newest || math.IsNaN(value) || math.IsNaN(baseline) {
+	if !r.Split.Newest || r.Split.NoGap || math.IsNaN(value) || math.IsNaN(baseline) {
 		return nil
 	}
 	from := ""

@@ -83,6 +83,19 @@ func TestEventsWithoutALabelCountAndEntitiesStayTogether(t *testing.T) {
 	}
 }
 
+// The 40 days before the test rows leave room for a horizon of 3 days, but not of 35.
+func TestAPeriodWithoutRoomForTheGapHasNoVerdict(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	for horizon, tooShort := range map[int]bool{3: false, 35: true} {
+		r := run(t, risingSales(t, horizon))
+		if (r.Outcome == tooFewRows) != tooShort || (r.BacktestKey() == nil) != tooShort ||
+			strings.Contains(r.Verdict(), "Export a longer period") != tooShort {
+			t.Errorf("horizon %d: %s, with the backtest %q", horizon, r.Verdict(), r.BacktestKey())
+		}
+	}
+}
+
 func TestTheResultShowsWhatHistoryGains(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

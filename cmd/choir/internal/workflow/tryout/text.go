@@ -212,7 +212,7 @@ func (r *Result) ImprovedNote() string {
 }
 
 // Warnings returns the notes from training, for example that training ended too soon. It adds a
-// warning for each model that could not be trained, and for an optimistic split.
+// warning for each model that could not be trained.
 func (r *Result) Warnings() (all []string) {
 	for _, m := range r.Models {
 		for _, note := range m.Notes {
@@ -228,10 +228,6 @@ func (r *Result) Warnings() (all []string) {
 			all = append(all, fmt.Sprintf("The test period covers only %d of the horizon's %d steps, so "+
 				"longer lead times are untested. Export a longer period.", tested, horizon))
 		}
-	}
-	if r.Split.NoGap {
-		all = append(all, "The period is too short to end the training rows a horizon or label delay "+
-			"before the test rows, so the results may be optimistic.")
 	}
 	return all
 }

@@ -56,6 +56,10 @@ func (r *Result) conclude(f *fleet, alone localModels, trivial []scorecard.Score
 	r.Gain = best.gain(nodes, best.servedScores, alone.perNode)
 	r.GainOverBaseline = best.gain(nodes, best.servedScores, trivial)
 	r.Outcome, r.AgainstBaseline = r.outcome(useful), r.GainOverBaseline.Verdict()
+	if r.Split.NoGap { // the models have seen labels that are not known yet at prediction time
+		r.Outcome = tooFewRows
+		r.AgainstBaseline = scorecard.TooFewRows
+	}
 	r.lacksNodeColumn = r.Release == nil && !hasNodeColumn(f) &&
 		best.gain(nodes, best.servedScores, best.sharedScores).ClearlyAbove()
 }
@@ -130,6 +134,9 @@ const beatsOnlyPopularity = "The model beats popularity, but is not significantl
 // Headline states in one short sentence whether federated training improves on local training, or
 // for one shop whether the model beats the baseline.
 func (r *Result) Headline() string {
+	if r.Split.NoGap {
+		return "The period is too short to test the models"
+	}
 	if r.OneShop {
 		return r.oneShopHeadline()
 	}
@@ -182,6 +189,9 @@ func (r *Result) Reason() string {
 	}
 	trivial := against("%v for the baseline", r.Baseline, r.GainOverBaseline)
 	switch {
+	case r.Split.NoGap:
+		return "The training rows must end a horizon or label delay before the test rows, or the " +
+			"metrics are optimistic. Export a longer period."
 	case r.Outcome == tooFewRows && schemas.GroupIndex(r.BestModel.data.Schema) >= 0:
 		return fmt.Sprintf("The test rows must have at least %d groups, and the AUC needs that many of "+
 			"each class. Try again with more rows.", scorecard.MinGroups)
