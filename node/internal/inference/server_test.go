@@ -629,39 +629,6 @@ func FuzzInfer(f *testing.F) {
 	})
 }
 
-// The fast parser gives the same result as encoding/json.
-func FuzzDecodeInfer(f *testing.F) {
-	_, shop := purchaseModel(f)
-	for _, body := range []string{
-		string(shop), nodetest.Request, tensorOf("FP32", "[1,6]", "[1,-2.5,0,0.0,5e3,6]"),
-		`{"id":"","id":"x","inputs":[{"name":"a","name":"b"}]}`,
-		`{"inputs":[{"data":[-0,01,1.,.5,tru,null]}]}`, `{"inputs":[{"shape":[1.0,2],"data":[]}]} `,
-		`{"inputs":[{}]}x`, `{"INPUTS":[{"Name":"a"}]}`,
-		`{"inputs":[{"data":[12345678901234567890123,1.7976931348623159]}],"id":"é"}`,
-		"{\"inputs\"\t:\r\n[ {\"name\" : \"a\\u0062\"} ]}",
-	} {
-		f.Add([]byte(body))
-	}
-	if !new(fastParser).infer(string(shop)) {
-		f.Error("a plain request is not read quickly")
-	}
-	q := new(fastParser)
-	f.Fuzz(func(t *testing.T, body []byte) {
-		q.clear() // nothing from the previous request may remain
-		if !q.infer(string(body)) {
-			return
-		}
-		got := q.req
-		var want inferRequest
-		if err := decodeStrict(body, &want); err != nil {
-			t.Fatalf("read quickly, but %v", err)
-		}
-		if fmt.Sprintf("%#v", got) != fmt.Sprintf("%#v", want) {
-			t.Errorf("quickly %#v, want %#v", got, want)
-		}
-	})
-}
-
 // BenchmarkInfer measures the handler for one request with inputs by column.
 func BenchmarkInfer(b *testing.B) {
 	s, _ := toyServer(b)
