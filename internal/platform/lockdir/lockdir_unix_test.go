@@ -4,6 +4,7 @@ package lockdir
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -14,10 +15,40 @@ import (
 func TestNoLocks(t *testing.T) {
 	for _, why := range []syscall.Errno{syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.ENOLCK} {
 		path := filepath.Join(t.TempDir(), "lock")
-		_, err := lock(path, func(int, int) error { return why })
+		err := lockError(path, why)
 		if !errors.Is(err, ErrUnsupported) || !errors.Is(err, why) ||
 			!strings.Contains(err.Error(), path) {
 			t.Errorf("%v: %v", why, err)
+		}
+	}
+}
+
+// Earlier releases and Python's huggingface_hub call flock(2) on the same paths.
+func TestLocksExcludeOtherPrograms(t *testing.T) {
+	dir := t.TempDir()
+	for path, lock := range map[string]func(string) (func(), error){
+		filepath.Join(dir, "lock"): Lock,
+		dir:                        LockDir,
+	} {
+		unlock, err := lock(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		other, err := os.Open(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+		take := func() error { return syscall.Flock(int(other.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
+		if err := take(); !errors.Is(err, syscall.EWOULDBLOCK) {
+			t.Errorf("%s: flock returned %v while choir held the lock", path, err)
+		}
+		unlock()
+		if err := take(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := lock(path); !errors.Is(err, ErrLocked) {
+			t.Errorf("%s: %v, want %v", path, err, ErrLocked)
 		}
 	}
 }

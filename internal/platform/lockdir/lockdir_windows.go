@@ -16,6 +16,9 @@ import (
 // held until unlock is called or the process exits, and the file is not removed afterwards. Lock
 // does not wait: it returns ErrLocked if another process holds the lock, and ErrUnsupported if the
 // file system does not support locks.
+//
+// Lock does not use gofrs/flock, which locks the first byte. Every release of choir must lock the
+// same byte, or two releases could write to one directory.
 func Lock(path string) (unlock func(), err error) {
 	f, err := osfile.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
@@ -53,7 +56,3 @@ func LockDir(dir string) (unlock func(), err error) {
 	}
 	return unlock, err
 }
-
-// Release does nothing on Windows. It is needed only on Unix, where a child process can keep a
-// closed file locked.
-func Release(*os.File) {}
