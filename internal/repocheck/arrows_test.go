@@ -200,6 +200,7 @@ var contained = map[string][]string{
 	"filippo.io/age":                 {"privacy/seal", "node/internal/nodetest"},
 	"filippo.io/edwards25519":        {"internal/secagg"},
 	"github.com/gofrs/flock":         {"internal/platform/lockdir"},
+	"github.com/edsrzf/mmap-go":      {"internal/platform/mapfile"},
 	"github.com/parquet-go":          {"internal/data/readers/parquet"},
 	"github.com/klauspost/compress":  {"internal/data/readers/parquet"},
 	"github.com/pierrec/lz4":         {"internal/data/readers/parquet"},

@@ -7,11 +7,12 @@ import (
 	"math"
 	"runtime/debug"
 
+	"github.com/edsrzf/mmap-go"
+
 	"choir.example/internal/platform/osfile"
 )
 
-// File is a memory-mapped file. On platforms without memory mapping, it holds a copy of the file's
-// content.
+// File is a memory-mapped file.
 type File struct {
 	// Bytes is the file's content, aligned to 8 bytes. It must not be modified, and must not be
 	// read after Close.
@@ -34,7 +35,7 @@ func Open(path string) (*File, error) {
 	case info.Size() > math.MaxInt:
 		return nil, fmt.Errorf("map %s: the file is too large", path)
 	}
-	b, err := mapWhole(f, int(info.Size()))
+	b, err := mmap.MapRegion(f, int(info.Size()), mmap.RDONLY, 0, 0)
 	if err != nil {
 		return nil, fmt.Errorf("map %s: %w", path, err)
 	}
@@ -43,12 +44,12 @@ func Open(path string) (*File, error) {
 
 // Close unmaps the file.
 func (f *File) Close() error {
-	b := f.Bytes
+	b := mmap.MMap(f.Bytes)
 	f.Bytes = nil
 	if b == nil {
 		return nil
 	}
-	return unmap(b)
+	return b.Unmap()
 }
 
 // Guard calls the given function and reports whether it completed. A disk error or a truncated file
