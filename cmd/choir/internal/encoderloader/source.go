@@ -12,7 +12,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/hub"
-	"choir.example/internal/platform/pause"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/usererr"
 )
@@ -91,9 +90,9 @@ func fetch(ctx context.Context, t *cli.Terminal, name string) (string, error) {
 	meter := cli.NewMeter(t.Err, "downloading "+name)
 	defer meter.Finish()
 	c := hub.FromEnvironment(os.Getenv)
-	c.Wait = func(ctx context.Context, d time.Duration, cause error) error {
-		fmt.Fprintf(t.Err, "download %s: %v; retrying in %v\n", name, cause, d)
-		return pause.For(ctx, d)
+	c.BeforeRetry = func(wait time.Duration, cause error) time.Duration {
+		fmt.Fprintf(t.Err, "download %s: %v; retrying in %v\n", name, cause, wait)
+		return wait
 	}
 	return hub.Fetch(ctx, c, name, meter.Bytes)
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"choir.example/internal/platform/lockdir"
-	"choir.example/internal/platform/pause"
 	"choir.example/internal/textencoder"
 )
 
@@ -39,13 +38,13 @@ type cachedModel struct {
 
 func newCachedModel(c Config, name string, progress func(done, total uint64)) *cachedModel {
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, time.Minute)
-	if c.Wait == nil {
-		c.Wait = func(ctx context.Context, d time.Duration, _ error) error { return pause.For(ctx, d) }
+	if c.BeforeRetry == nil {
+		c.BeforeRetry = func(wait time.Duration, _ error) time.Duration { return wait }
 	}
 	name, revision, _ := strings.Cut(name, "@")
 	return &cachedModel{Config: c, name: name, revision: cmp.Or(revision, "main"), progress: progress,
 		dir:    filepath.Join(c.Cache, "models--"+strings.Replace(name, "/", "--", 1)),
-		client: newClient()}
+		client: newClient(c.IdleTimeout)}
 }
 
 func (m *cachedModel) ref() string { return filepath.Join(m.dir, "refs", m.revision) }

@@ -2,7 +2,6 @@ package hub
 
 import (
 	"cmp"
-	"context"
 	"os/user"
 	"path/filepath"
 	"regexp"
@@ -24,9 +23,9 @@ type Config struct {
 	// IdleTimeout is how long a request may receive no data before it is cancelled. 0 means one
 	// minute.
 	IdleTimeout time.Duration
-	// Wait is an optional callback that sleeps for d before a retry, and can tell the user why. It
-	// must return ctx's error if ctx is cancelled. If Wait is nil, Fetch sleeps silently.
-	Wait func(ctx context.Context, d time.Duration, cause error) error
+	// BeforeRetry is an optional callback that can tell the user why a request is repeated. It
+	// receives the proposed wait, and returns the time to wait.
+	BeforeRetry func(wait time.Duration, cause error) time.Duration
 }
 
 // FromEnvironment builds a Config from the environment variables that Python's huggingface_hub

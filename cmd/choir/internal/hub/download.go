@@ -21,7 +21,7 @@ func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) err
 	partial := filepath.Join(m.dir, "blobs", e.hash+".choir.incomplete")
 	isComplete := func() bool { return exists(partial) && sizeOf(partial) == e.size }
 	for best := sizeOf(partial); !isComplete(); best = sizeOf(partial) {
-		err := m.retry(ctx, func() error { return m.resume(ctx, &e, partial) })
+		err := m.resume(ctx, &e, partial)
 		stuck := !isComplete() && sizeOf(partial) <= best
 		if stuck || ctx.Err() != nil || errors.Is(err, errTooLarge) {
 			return cmp.Or(ctx.Err(), err, io.ErrUnexpectedEOF)
@@ -46,9 +46,6 @@ func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) err
 func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(m.IdleTimeout,
-		func() { cancel(fmt.Errorf("no response within %v", m.IdleTimeout)) })
-	defer silence.Stop()
 	have := sizeOf(partial)
 	if e.size >= 0 && have > e.size {
 		have = 0
@@ -58,6 +55,9 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 		return err
 	}
 	defer resp.Body.Close()
+	silence := time.AfterFunc(m.IdleTimeout,
+		func() { cancel(fmt.Errorf("no response within %v", m.IdleTimeout)) })
+	defer silence.Stop()
 	switch code := resp.StatusCode; {
 	case code == http.StatusOK:
 		have = 0 // The server is sending the whole file rather than a range, so write from the start.
@@ -67,7 +67,7 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 		e.size = have
 		return nil
 	case code != http.StatusPartialContent:
-		return &statusError{code, resp.Header}
+		return statusError(code)
 	}
 	if e.size < 0 && resp.ContentLength >= 0 {
 		// Check that the file's total size is within the size limit. Check ContentLength on its own

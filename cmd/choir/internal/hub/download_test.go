@@ -1,13 +1,17 @@
 package hub_test
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,7 +98,8 @@ func TestABusyHubIsAskedAgain(t *testing.T) {
 		{2, 500, "Retry-After: -3", []time.Duration{1, 2}, ""},
 		{1, 503, "Retry-After: Mon, 01 Jan 1990 00:00:00 GMT", []time.Duration{1}, ""},
 		{1, 503, "Retry-After: Mon, 01 Jan 2190 00:00:00 GMT", nil, "try again in"},
-		{1, 429, "Retry-After: 99999999999999999999", nil, "try again in"},
+		{1, 429, "Retry-After: 999999999", nil, "try again in"},
+		{1, 429, "Retry-After: 99999999999999999999", []time.Duration{1}, ""},
 		{3, 429, "Retry-After: 300", []time.Duration{300, 300}, "try again in 5m0s"},
 		{6, 502, "", []time.Duration{1, 2, 4, 8, 16}, "502"},
 		{1, 400, "", nil, "400"},
@@ -113,5 +118,55 @@ func TestABusyHubIsAskedAgain(t *testing.T) {
 					c.waits)
 			}
 		}
+	}
+}
+
+func TestAResetConnectionIsRetried(t *testing.T) {
+	for _, method := range []string{http.MethodHead, http.MethodGet} {
+		m := newMirror(t)
+		var reset atomic.Bool
+		m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
+			// net/http itself repeats a request that fails on a reused connection.
+			w.Header().Set("Connection", "close")
+			if r.Method != method || reset.Swap(true) {
+				return false
+			}
+			conn, _, err := http.NewResponseController(w).Hijack()
+			if err == nil {
+				err = errors.Join(conn.(*net.TCPConn).SetLinger(0), conn.Close())
+			}
+			if err != nil {
+				t.Error(err)
+			}
+			return true
+		}
+		m.mustFetch(t)
+		if !slices.Equal(m.waits, []time.Duration{time.Second}) {
+			t.Errorf("%s: waited %v, want 1s", method, m.waits)
+		}
+	}
+}
+
+func TestAnUnreachableHubIsNotRetried(t *testing.T) {
+	m := newMirror(t)
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	m.Endpoint = closed.URL
+	if _, err := m.fetch(t); !errors.Is(err, hub.ErrUnreachable) || len(m.waits) > 0 {
+		t.Errorf("%v, after waiting %v", err, m.waits)
+	}
+}
+
+func TestCancellingEndsAWait(t *testing.T) {
+	m := newMirror(t)
+	m.busy(http.MethodHead, 1, http.StatusTooManyRequests, "Retry-After: 500")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	m.BeforeRetry = func(time.Duration, error) time.Duration {
+		cancel()
+		return 24 * time.Hour
+	}
+	if _, err := hub.Fetch(ctx, m.Config, name, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("%v, want %v", err, context.Canceled)
 	}
 }

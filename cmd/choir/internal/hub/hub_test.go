@@ -2,7 +2,6 @@ package hub_test
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha1"
 	"crypto/sha256"
 	"errors"
@@ -67,9 +66,9 @@ func newMirror(t *testing.T) *mirror {
 	t.Cleanup(storage.Close)
 	t.Cleanup(front.Close)
 	m.Config = hub.Config{Endpoint: front.URL, Token: "secret", Cache: t.TempDir()}
-	m.Wait = func(_ context.Context, d time.Duration, _ error) error {
-		m.waits = append(m.waits, d)
-		return nil
+	m.BeforeRetry = func(wait time.Duration, _ error) time.Duration {
+		m.waits = append(m.waits, wait)
+		return 0
 	}
 	return m
 }

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // fileInfo holds the metadata that the hub reports for a file.
@@ -31,8 +33,11 @@ func (e *fileInfo) checkSize(size int64) error {
 // newClient returns an HTTP client that protects the access token on redirects. It sends the token
 // only to the scheme, host and port of the first request. Go's default policy would also send it to
 // other ports and to subdomains.
-func newClient() *http.Client {
-	return &http.Client{CheckRedirect: func(next *http.Request, via []*http.Request) error {
+func newClient(timeout time.Duration) *http.Client {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.DialContext = (&net.Dialer{Timeout: timeout}).DialContext
+	transport.ResponseHeaderTimeout = timeout
+	redirect := func(next *http.Request, via []*http.Request) error {
 		if first := via[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host {
 			next.Header.Del("Authorization")
 		}
@@ -42,10 +47,11 @@ func newClient() *http.Client {
 			// headers, and the response from the new location would not.
 			return http.ErrUseLastResponse
 		case len(via) >= 10:
-			return errors.New("too many redirects")
+			return errors.New("stopped after 10 redirects") // retryablehttp recognises this text
 		}
 		return nil
-	}}
+	}
+	return &http.Client{Transport: transport, CheckRedirect: redirect}
 }
 
 func (m *cachedModel) request(
@@ -68,22 +74,18 @@ func (m *cachedModel) request(
 	if from > 0 {
 		r.Header.Set("Range", fmt.Sprintf("bytes=%d-", from))
 	}
-	resp, err := m.client.Do(r)
-	var failed *url.Error
-	if errors.As(err, &failed) {
-		err = failed.Err // omit the URL, which after a redirect is long and may be signed
-	}
-	return resp, err
+	return m.send(r)
+}
+
+// statusError describes an HTTP response with an unexpected status code.
+func statusError(code int) error {
+	return fmt.Errorf("the hub returned %d %s", code, http.StatusText(code))
 }
 
 // stat requests a file's metadata from the hub. The error matches fs.ErrNotExist if the model has
 // no such file.
 func (m *cachedModel) stat(ctx context.Context, file string) (fileInfo, error) {
-	var resp *http.Response
-	err := m.retry(ctx, func() (err error) {
-		resp, err = m.head(ctx, file)
-		return err
-	})
+	resp, err := m.head(ctx, file)
 	if err != nil {
 		return fileInfo{}, fmt.Errorf("%w for %s: %w", ErrUnreachable, file, err)
 	}
@@ -107,10 +109,8 @@ func (m *cachedModel) stat(ctx context.Context, file string) (fileInfo, error) {
 }
 
 // head sends a HEAD request for a file. Status 401, 403 and 404 are returned as responses, and
-// other error statuses as a *statusError.
+// other error statuses as errors.
 func (m *cachedModel) head(ctx context.Context, file string) (*http.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, m.IdleTimeout)
-	defer cancel()
 	resp, err := m.request(ctx, http.MethodHead, file, 0)
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func (m *cachedModel) head(ctx context.Context, file string) (*http.Response, er
 	switch code := resp.StatusCode; {
 	case code == http.StatusNotFound, code == http.StatusUnauthorized, code == http.StatusForbidden:
 	case code >= 400:
-		return nil, &statusError{code, resp.Header}
+		return nil, statusError(code)
 	}
 	return resp, nil
 }

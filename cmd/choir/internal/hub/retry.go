@@ -1,13 +1,17 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/url"
 	"regexp"
-	"strconv"
 	"time"
+
+	"github.com/hashicorp/go-retryablehttp"
 )
 
 const (
@@ -17,57 +21,69 @@ const (
 	maxWait = 10 * time.Minute
 )
 
-// statusError is an HTTP response with an unexpected status code.
-type statusError struct {
-	code   int
-	header http.Header
+// send sends a request, and repeats it after a rate limit, a server error or a dropped connection.
+// It waits 1, 2, 4, 8 and 16 seconds, or longer if the hub requests it.
+func (m *cachedModel) send(r *http.Request) (*http.Response, error) {
+	var cause error
+	client := retryablehttp.Client{HTTPClient: m.client, RetryMax: maxRetries,
+		RetryWaitMin: time.Second, RetryWaitMax: time.Minute}
+	client.CheckRetry = func(ctx context.Context, resp *http.Response, err error) (bool, error) {
+		if retry, _ := retryablehttp.DefaultRetryPolicy(ctx, resp, err); !retry || isOffline(err) {
+			return false, nil
+		}
+		cause = withoutURL(err)
+		if err == nil {
+			cause = statusError(resp.StatusCode)
+			resp.Body.Close() // the client would read it without a time limit
+		}
+		if wait := max(requestedWait(resp), time.Second); wait > maxWait-m.waited {
+			return false, fmt.Errorf("%w; try again in %v", cause, wait)
+		}
+		return true, nil
+	}
+	client.Backoff = func(first, limit time.Duration, retries int, resp *http.Response) time.Duration {
+		wait := max(requestedWait(resp), retryablehttp.DefaultBackoff(first, limit, retries, nil))
+		wait = min(wait, maxWait-m.waited)
+		m.waited += wait
+		return m.BeforeRetry(wait, cause)
+	}
+	client.ErrorHandler = func(_ *http.Response, err error, _ int) (*http.Response, error) {
+		return nil, cmp.Or(withoutURL(err), cause)
+	}
+	return client.Do(&retryablehttp.Request{Request: r})
 }
 
-func (e *statusError) Error() string {
-	return fmt.Sprintf("the hub returned %d %s", e.code, http.StatusText(e.code))
-}
-
-func (e *statusError) isTemporary() bool {
-	return e.code == http.StatusTooManyRequests || e.code >= 500
+// isOffline reports whether the hub cannot be reached or stays silent. Such a request is not
+// repeated, so that a machine without a network soon goes on with its cache.
+func isOffline(err error) bool {
+	if failed, ok := errors.AsType[net.Error](err); ok && failed.Timeout() {
+		return true
+	}
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && (failed.Op == "dial" || failed.Op == "proxyconnect")
 }
 
 // rateLimitPattern extracts the number of seconds until an exhausted rate limit resets, from a
 // header such as RateLimit: "resolvers";r=0;t=55.
 var rateLimitPattern = regexp.MustCompile(`;\s*r=0\s*;\s*t=(\d+)`)
 
-// retryAfter returns the delay that the hub requests before a retry. The result is not positive if
-// the hub requests none.
-func (e *statusError) retryAfter() time.Duration {
-	after := e.header.Get("Retry-After")
-	match := rateLimitPattern.FindStringSubmatch(e.header.Get("RateLimit"))
-	if after == "" && match != nil {
-		after = match[1]
+// requestedWait returns the delay that the hub requests before a retry, or 0. resp may be nil.
+func requestedWait(resp *http.Response) time.Duration {
+	if resp == nil {
+		return 0
 	}
-	if date, err := http.ParseTime(after); err == nil {
-		return time.Until(date).Truncate(time.Second) + time.Second
+	wait := retryablehttp.DefaultBackoff(0, 0, 0, resp) // reads Retry-After
+	match := rateLimitPattern.FindStringSubmatch(resp.Header.Get("RateLimit"))
+	if wait == 0 && match != nil {
+		wait, _ = time.ParseDuration(match[1] + "s") // 0 if the number is too large
 	}
-	// The error is ignored: ParseUint returns 0 for an invalid number and the maximum value for one
-	// that is too large.
-	seconds, _ := strconv.ParseUint(after, 10, 32)
-	return time.Duration(seconds) * time.Second
+	return wait.Round(time.Second)
 }
 
-// retry retries a request while the hub returns a rate limit or server error. It backs off
-// exponentially (1, 2, 4, 8 and 16 seconds), or waits longer if the hub requests it.
-func (m *cachedModel) retry(ctx context.Context, request func() error) error {
-	for retries := 0; ; retries++ {
-		err := request()
-		status, responded := errors.AsType[*statusError](err)
-		if !responded || !status.isTemporary() || retries == maxRetries {
-			return err
-		}
-		wait := max(status.retryAfter(), time.Second<<retries)
-		if wait > maxWait-m.waited {
-			return fmt.Errorf("%w; try again in %v", err, wait)
-		}
-		m.waited += wait
-		if err := m.Wait(ctx, wait, status); err != nil {
-			return err
-		}
+// withoutURL omits a failed request's URL, which after a redirect is long and may be signed.
+func withoutURL(err error) error {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return failed.Err
 	}
+	return err
 }
