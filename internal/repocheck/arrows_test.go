@@ -11,6 +11,7 @@ import (
 var base = []string{
 	"internal/argsort",
 	"internal/config",
+	"internal/data/charset",
 	"internal/data/dialects",
 	"internal/data/filedigest",
 	"internal/data/imagefile",
@@ -226,6 +227,7 @@ var contained = map[string][]string{
 		"simulate", "cmd/choir", "cmd/choir/internal/commands/...", "proto/...",
 		"cmd/choir/internal/jobfile",
 		"model/internal/onnx", "model/internal/onnxfile", "internal/job/jobspec"},
+	"golang.org/x/text/encoding/htmlindex": {"internal/data/charset"},
 }
 
 func TestArrows(t *testing.T) {

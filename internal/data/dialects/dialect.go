@@ -152,7 +152,7 @@ type Layout struct {
 	DecimalComma bool
 	CRLF         bool
 	Mark         bool // the file starts with a byte-order mark
-	// Encoding is utf-16, windows-1252 or gbk. It is empty if the file is UTF-8, or if only ASCII
+	// Encoding is a name from package charset. It is empty if the file is UTF-8, or if only ASCII
 	// text has been read so far.
 	Encoding string
 }

@@ -16,7 +16,7 @@ func HasDecimalComma(form string) bool {
 	return form == NumbersComma || form == NumbersGroupedByPoint
 }
 
-// Text encodings for parse.Config.Encoding.
+// Some of the text encodings for parse.Config.Encoding. Package charset knows all of them.
 const (
 	EncodingUTF8    = "utf-8"
 	EncodingUTF16   = "utf-16"

@@ -16,7 +16,7 @@ type Options struct {
 	Missing string `json:"missing,omitempty" yaml:"missing"`
 	// the word that means true in a boolean label; default: true, yes, 1 and similar
 	Positive string `json:"positive,omitempty" yaml:"positive"`
-	// utf-8, utf-16, windows-1252 or gbk; default: UTF-8, or UTF-16 or GBK if detected
+	// a web encoding, such as windows-1252, gbk or shift_jis; default: UTF-8 or UTF-16
 	Encoding string `json:"encoding,omitempty" yaml:"encoding"`
 	SkipBad  int    `json:"skip_bad,omitempty" yaml:"skip_bad"` // maximum number of bad rows to skip
 	// time zone, or offset such as +08:00, for dates without one; default: the schema's zone, or

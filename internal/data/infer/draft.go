@@ -105,7 +105,7 @@ func FromFile(
 }
 
 // profileFile builds the column profiles of a file. Whenever it detects a format option, such as
-// the encoding, it rereads the file with that option. Each pass starts from a copy of the given
+// the date order, it rereads the file with that option. Each pass starts from a copy of the given
 // drafter, which must not have read any rows.
 func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, error) {
 	how := blank.how
@@ -123,11 +123,6 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 		d.how, d.byName = how, map[string]int{}
 		err := d.read(f, r)
 		d.inherits.firsts = nil
-		if errors.Is(err, validate.ErrEncoding) && how.Encoding == "" && rewind() {
-			if how.Encoding = parse.DetectEncoding(r); how.Encoding != "" && rewind() {
-				continue
-			}
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -176,8 +171,8 @@ type drafter struct {
 // read adds all rows of the file to the column profiles.
 func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 	parser := readers.NewParser(d.how)
-	parser.Sample = &parse.EncodingSample{}
-	defer func() { err = parser.Sample.Explain(err) }()
+	parser.Decoding = &parse.Decoding{}
+	defer func() { err = parser.Decoding.Explain(err) }()
 	switch f, r = f.Detect(r); f {
 	case readers.FormatCSV:
 		err = d.readTable(parser, r)

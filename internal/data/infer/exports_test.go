@@ -403,10 +403,6 @@ func TestDraftFindsSettings(t *testing.T) {
 		"a late 13th": {"x,y,z\n" + rows("3/4/2020,1"+long) + "13/4/2020,0" + long,
 			readers.CSV{Dates: schemas.DatesDayFirst}},
 		"a short year": {"x,y\n3/4/20,1\n21/4/20,0\n", readers.CSV{Dates: schemas.DatesDayFirst}},
-		"Windows": {"x,y\nK\xf6ln,1\nUlm,0\n",
-			readers.CSV{Encoding: dialects.EncodingWindows}},
-		"late GBK": {"x,y,z\n" + rows("a,1"+long) + "\xb1\xb1\xbe\xa9\xc9\xcf\xba\xa3,0" + long,
-			readers.CSV{Encoding: dialects.EncodingGBK}},
 		"question marks": {datatest.MakeCSV("x,y", 40, func(i int, _ *rand.Rand) []any {
 			return []any{[]any{"?", i * i}[min(i%3, 1)], i % 2}
 		}), readers.CSV{Missing: "?"}},

@@ -38,7 +38,8 @@ func TestOnlyASecondFileChangesTheMemory(t *testing.T) {
 		{two, "back", "0 0 1", "1", nil},
 		{dialects.Dialect{Positive: "ja", Negative: "nein"}, "back", "yes nein", "0", nil},
 		{dialects.Dialect{Encoding: dialects.EncodingWindows,
-			Odd: dialects.OddForms{Encoding: dialects.EncodingGBK}}, "city", "K\xf6ln", "1", nil},
+			Odd: dialects.OddForms{Encoding: dialects.EncodingGBK}}, "city", "K\xf6ln", "",
+			validate.ErrEncoding},
 	} {
 		var last schemas.Row
 		var err error

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
@@ -18,66 +19,73 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/readers/parse"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/testutil/tier"
 )
 
-// With any encoding setting, a text is either read correctly or rejected, and the error never
-// suggests a wrong setting.
-func TestNoAdviceGarblesText(t *testing.T) {
-	tier.Long.Require(t)
+// A file is read with its encoding, whether a flag or its table names it, and is refused without.
+// Neither garbles the same text in UTF-8.
+func TestWebEncodings(t *testing.T) {
 	s := datatest.SchemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[
 		{"name":"x","kind":"id","hashed":true,"min":1,"max":1000000},{"name":"y","kind":"boolean"}]}`)
 	for _, c := range []struct {
-		in     encoding.Encoding
-		right  string // the correct setting; empty if there is none
-		values string
+		in                  encoding.Encoding
+		flag, saved, values string
 	}{
-		{encoding.Nop, dialects.EncodingUTF8, "Köln/Zürich"},
-		{encoding.Nop, dialects.EncodingUTF8, "北京/上海/退款"},
-		{charmap.Windows1252, dialects.EncodingWindows, "Köln/Größe/süß"},
-		{charmap.Windows1252, dialects.EncodingWindows, "ação/informações/à vista/1ª/São João"},
-		{charmap.Windows1252, dialects.EncodingWindows, "l’été/« très »/5 €/20 °C/“Hyvää päivää”"},
-		{charmap.Windows1252, dialects.EncodingWindows, "•soft •warm/•cheap…or 50¢/99¢/£5"},
-		{simplifiedchinese.GBK, dialects.EncodingGBK, "这双鞋什么时候发货/想申请退款"},
-		{simplifiedchinese.GBK, dialects.EncodingGBK, "是/否/是/否"},
-		{simplifiedchinese.GB18030, dialects.EncodingGBK, "味道很好😀/送餐太慢/𠮷野家"},
-		{traditionalchinese.Big5, "", "這雙鞋什麼時候發貨/台北市中山區/可以退款嗎"},
-		{traditionalchinese.Big5, "", "台北/台中/台南"},
-		{traditionalchinese.Big5, "", "是/否/男/女"},
-		{japanese.ShiftJIS, "", "いつ発送されますか/東京都"},
-		{japanese.ShiftJIS, "", "カメラ/テレビ/パソコン"},
-		{japanese.EUCJP, "", "この商品はいつ発送されますか/返品したいです"},
-		{korean.EUCKR, "", "이 신발은 언제 배송되나요/환불하고 싶습니다"},
+		{charmap.Windows1252, "latin1", "windows-1252", "Köln/l’été/5 €"},
+		{charmap.Windows1250, "windows-1250", "windows-1250", "Białystok"},
+		{charmap.Windows1251, "cp1251", "windows-1251", "цена/товары"},
+		{simplifiedchinese.GBK, "gbk", "gbk", "是/否/是/否"},
+		{simplifiedchinese.GBK, "gb2312", "gbk", "女装/女装/女装/女装"},
+		{simplifiedchinese.GB18030, "gb18030", "gbk", "味道很好😀/送餐太慢/𠮷野家"},
+		{traditionalchinese.Big5, "big5", "big5", "台北/台中/台南"},
+		{japanese.ShiftJIS, "Shift-JIS", "shift_jis", "いつ発送されますか/東京都/表示/ｶﾒﾗ"},
+		{japanese.EUCJP, "euc-jp", "euc-jp", "返品したいです"},
+		{japanese.ISO2022JP, "iso-2022-jp", "iso-2022-jp", "返品したいです"},
+		{korean.EUCKR, "euc-kr", "euc-kr", "환불하고 싶습니다"},
 	} {
 		for _, before := range []int{0, parse.BufferSize / 100} {
 			text := "x,y\n" + strings.Repeat(strings.Repeat("a", 100)+",0\n", before) +
 				strings.ReplaceAll(c.values, "/", ",1\n") + ",1\n"
 			want, _, _ := datatest.ReadAll(s, text)
 			file := encodedAs(t, c.in.NewEncoder(), text)
-			for _, given := range []string{"", dialects.EncodingUTF8, dialects.EncodingUTF16,
-				dialects.EncodingWindows, dialects.EncodingGBK} {
-				got, err := datatest.RowsOf(strings.NewReader(file), s,
-					readers.CSV{Encoding: given})
-				if err == nil {
-					if !slices.EqualFunc(got, want, datatest.Equal) {
-						t.Errorf("%s in %v is garbled as %q", c.values, c.in, given)
+			first, err := readers.CSV{Encoding: c.flag, Earlier: &dialects.Dialect{}}.Read(
+				strings.NewReader(file), "f", s, func(int, schemas.Row) error { return nil })
+			if err != nil || first.Dialect.Encoding != c.saved {
+				t.Fatalf("%s: saved [%v], %v", c.flag, first.Dialect, err)
+			}
+			for _, how := range []readers.CSV{{Encoding: c.flag}, {Earlier: first.Dialect}} {
+				for _, file := range []string{file, text} {
+					got, err := datatest.RowsOf(strings.NewReader(file), s, how)
+					if err != nil || !slices.EqualFunc(got, want, datatest.Equal) {
+						t.Errorf("%s in %s with --encoding %q is misread: %v", c.values, c.saved,
+							how.Encoding, err)
 					}
-					continue
-				}
-				_, advice, _ := strings.Cut(err.Error(), "so use --encoding ")
-				advice = strings.TrimSuffix(advice, " reads")
-				if !errors.Is(err, validate.ErrEncoding) || given == c.right && given != "" ||
-					advice != "" && advice != c.right || given == "" && advice != c.right {
-					t.Errorf("%s in %v as %q: %v", c.values, c.in, given, err)
 				}
 			}
-			d, err := infer.FromFile(readers.Format(""), strings.NewReader(file), "f",
+			if utf8.ValidString(file) {
+				continue
+			}
+			_, _, imported := datatest.ReadAll(s, file)
+			_, drafted := infer.FromFile(readers.Format(""), strings.NewReader(file), "f",
 				readers.CSV{}, infer.DraftOptions{})
-			if c.right == "" && !errors.Is(err, validate.ErrEncoding) ||
-				d != nil && d.How.Encoding != "" && d.How.Encoding != c.right {
-				t.Errorf("%s in %v: draft %v, %v", c.values, c.in, d, err)
+			if !errors.Is(imported, validate.ErrEncoding) || !errors.Is(drafted, validate.ErrEncoding) {
+				t.Errorf("%s in %s without a flag: %v; draft: %v", c.values, c.saved, imported, drafted)
 			}
+		}
+	}
+}
+
+func TestDoubtfulEncodingsAreRefused(t *testing.T) {
+	const column = `{"name":"x","kind":"id","hashed":true,"min":1,"max":99}`
+	_, err := datatest.ReadColumn(t, column, readers.CSV{Encoding: dialects.EncodingGBK}, "Köln")
+	if !errors.Is(err, validate.ErrEncoding) {
+		t.Errorf("text that is both UTF-8 and GBK: %v", err)
+	}
+	for _, name := range []string{"klingon", "iso-2022-kr"} {
+		_, err := datatest.ReadColumn(t, column, readers.CSV{Encoding: name}, "a")
+		if err == nil || !strings.Contains(err.Error(), "expected a web encoding") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

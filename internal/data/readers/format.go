@@ -93,8 +93,8 @@ func (f Format) parse(
 	each func(line int, row schemas.Row) error,
 ) (_ validate.Skipped, err error) {
 	p = p.WithEarlier()
-	p.Sample = &parse.EncodingSample{}
-	defer func() { err = p.Sample.Explain(err) }()
+	p.Decoding = &parse.Decoding{}
+	defer func() { err = p.Decoding.Explain(err) }()
 	if f == "" && !NewParser(CSV{}).IsTyped(r) {
 		buffered := buffers.Get().(*bufio.Reader)
 		buffered.Reset(r)

@@ -26,8 +26,8 @@ var (
 	ErrThousands = errors.New("the separator may be a thousands separator")
 )
 
-// ErrEncoding is wrapped by errors about text that is not UTF-8 and whose encoding cannot be
-// detected.
+// ErrEncoding is wrapped by errors about text that is neither Unicode nor in the encoding that the
+// user named.
 var ErrEncoding = errors.New("the text is not UTF-8")
 
 // ErrOtherFile is wrapped by errors about files that are not text, or whose contents cannot be read

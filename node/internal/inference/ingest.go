@@ -184,7 +184,7 @@ var ingestErrors = []struct {
 		"?missing=NA,NULL"},
 	{validate.ErrLabelWords, 0, "specify what the label's values mean: add ?positive=ja if " +
 		"\"ja\" means true, or list open outcomes under the label's key pending in the schema"},
-	{validate.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
+	{validate.ErrEncoding, 0, "send UTF-8, or name the encoding, as in ?encoding=windows-1252"},
 	{validate.ErrUnknownColumn, 0, "if the unknown column is another name for an existing column, " +
 		"add the name to that column's aliases; otherwise list it under ignore in the schema"},
 	{schemas.ErrNewID, 0, "if the id is new, extend the schema with choir data schema FILE"},

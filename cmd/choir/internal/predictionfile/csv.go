@@ -9,10 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/simplifiedchinese"
-	"golang.org/x/text/encoding/unicode"
 
+	"choir.example/internal/data/charset"
 	"choir.example/internal/data/dialects"
 	"choir.example/model/task"
 )
@@ -27,13 +25,6 @@ type csvFormat struct {
 	// forceUTF8 is true if the output must be UTF-8, because the input file's encoding cannot
 	// represent the class names.
 	forceUTF8 bool
-}
-
-// encodings maps the names of the supported encodings other than UTF-8 to their implementations.
-var encodings = map[string]encoding.Encoding{
-	dialects.EncodingUTF16:   unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
-	dialects.EncodingWindows: charmap.Windows1252,
-	dialects.EncodingGBK:     simplifiedchinese.GB18030,
 }
 
 func (t *csvFormat) Append(
@@ -63,7 +54,7 @@ func (t *csvFormat) Append(
 		}
 		b = t.endLine(t.appendCell(b, row.Error))
 	}
-	if e := encodings[layout.Encoding]; e != nil && !t.forceUTF8 {
+	if e := charset.Get(layout.Encoding); e != nil && !t.forceUTF8 {
 		// The conversion cannot fail, because characters that the encoding lacks are replaced.
 		text, _ := encoding.ReplaceUnsupported(e.NewEncoder()).Bytes(b[start:])
 		b = append(b[:start], text...)
@@ -72,7 +63,7 @@ func (t *csvFormat) Append(
 }
 
 func (t *csvFormat) appendHeader(b []byte, outputs []task.Tensor) []byte {
-	if e := encodings[t.layout.Encoding]; e != nil {
+	if e := charset.Get(t.layout.Encoding); e != nil {
 		_, err := e.NewEncoder().String(strings.Join(t.classes, ""))
 		t.forceUTF8 = err != nil
 	}

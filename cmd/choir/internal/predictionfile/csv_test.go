@@ -43,3 +43,17 @@ func TestCSVIsWrittenLikeTheFile(t *testing.T) {
 		}
 	}
 }
+
+func TestCSVKeepsTheFilesEncoding(t *testing.T) {
+	for name, want := range map[string]string{
+		"shift_jis": "\x95\\,error\n\x95\\,\n",
+		"gbk":       "\xb1\xed,error\n\xb1\xed,\n",
+		"utf-16":    "h\x88,\x00e\x00r\x00r\x00o\x00r\x00\n\x00h\x88,\x00\n\x00",
+	} {
+		layout := dialects.Layout{Separator: ',', Encoding: name, Header: []string{"表"}}
+		got := New(layout, false, nil, nil).Append(nil, layout, []Row{{Cells: []string{"表"}}}, nil)
+		if string(got) != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+}

@@ -130,8 +130,8 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 		read             dialects.Options // format options of the second file
 	}{
 		"separator, encoding, comma, order, case": {files: []string{with("ort", cycle("Ulm Bonn")), german},
-			has:  "{name: ort, kind: category, categories: [Bonn, Köln, Ulm]}",
-			read: dialects.Options{Encoding: "windows-1252"}},
+			has:   "{name: ort, kind: category, categories: [Bonn, Köln, Ulm]}",
+			flags: Flags{Encoding: "windows-1252"}, read: dialects.Options{Encoding: "windows-1252"}},
 		"other names": {files: []string{with("pay type", cycle("cash card")), objects},
 			has: "aliases: [pay_type]"},
 		"day and month": {files: []string{with("day", day("%02d/03/2026", 28)),
@@ -237,8 +237,8 @@ func TestFilesGetTheirFormatForAGivenSchema(t *testing.T) {
 	const schema = `{name: own, unit: row, label: back, columns: [{name: id, key: true},
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	first := with("id", from("a%d", 1))
-	d, err := draftChain(t, Flags{}, schema, first, "back;total;id\nja;1,5;K\xf6ln\n")
-	want := dialects.Options{Numbers: dialects.NumbersComma, Encoding: "windows-1252"}
+	d, err := draftChain(t, Flags{}, schema, first, "back;total;id\nja;1,5;Köln\n")
+	want := dialects.Options{Numbers: dialects.NumbersComma}
 	if err != nil || string(d.Text) != schema || d.Shops[0].Read != (dialects.Options{}) ||
 		d.Shops[1].Read != want {
 		t.Errorf("%+v, %v", d.SharedDraft, err)

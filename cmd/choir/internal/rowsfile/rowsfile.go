@@ -30,7 +30,7 @@ type Flags struct {
 	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the zone of the table or schema, otherwise UTC." placeholder:"ZONE" group:"Data file format:"`
 	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field is always a missing value." placeholder:"WORDS" group:"Data file format:"`
 	Positive     string `help:"The label value that means true, for a boolean label. For example, pass ja for the values ja and nein, or 2 for the values 1 and 2. When a schema is drafted, this may be several of the label's values, separated by commas." placeholder:"WORD" group:"Data file format:"`
-	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME" group:"Data file format:"`
+	Encoding     string `help:"Encoding of text that is not Unicode, such as windows-1252, gbk or shift_jis." placeholder:"NAME" group:"Data file format:"`
 	Sheet        string `help:"The sheet to read from an .xlsx file. Required if several sheets contain data." placeholder:"NAME" group:"Data file format:"`
 	SkipBad      int    `help:"Skip up to N bad rows. If there are more, the command fails." placeholder:"N" group:"Data validation:"`
 	AsIs         bool   `help:"Accept the file despite validation warnings, such as a sudden change of scale or a row that looks like a total." group:"Data validation:"`
@@ -94,9 +94,9 @@ var hints = []struct {
 	{validate.ErrLabelWords, "specify the label value that means true, such as --positive ja. If a " +
 		"value means that the outcome is not known yet, draft with --pending VALUE, or add " +
 		"pending: [VALUE] to the label in the schema"},
-	{validate.ErrEncoding, "save the file as UTF-8: in a spreadsheet, choose CSV UTF-8 or .xlsx, or " +
-		"convert the file with iconv. If you know its encoding, name it instead, such as " +
-		"--encoding windows-1252"},
+	{validate.ErrEncoding, "name the file's encoding, such as --encoding windows-1252 (Western " +
+		"Europe, the Americas), gbk (China) or shift_jis (Japan), or save the file as CSV UTF-8 " +
+		"or .xlsx"},
 	{infer.ErrLabel, "choose the column to predict with --label COLUMN"},
 	{validate.ErrOtherFile,
 		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},

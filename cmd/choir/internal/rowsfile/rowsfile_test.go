@@ -78,9 +78,8 @@ func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
 		{"UTF-16, little end first", as(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)), "", "",
 			none},
 		{"UTF-16, big end first", as(unicode.UTF16(unicode.BigEndian, unicode.UseBOM)), "", "", none},
-		{"Windows-1252", as(charmap.Windows1252), "tea:2: column product: the text is not UTF-8; " +
-			"the text looks like windows-1252, so use --encoding windows-1252",
-			"--encoding", Flags{Encoding: "windows-1252"}},
+		{"Windows-1252", as(charmap.Windows1252), "tea:2: column product: the text is not UTF-8",
+			"--encoding windows-1252", Flags{Encoding: "windows-1252"}},
 		{"semicolons and decimal commas", german, `tea:2: column price: "1249,5" is not a number`,
 			"--numbers 1249,5", Flags{Numbers: "1249,5"}},
 		{"tabs", swap(",", "\t"), "", "", none},

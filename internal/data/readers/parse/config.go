@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/charset"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers/grid"
@@ -46,8 +47,8 @@ type Config struct {
 	// Positive is the value that means true in a boolean label. It is needed if the file uses
 	// values that choir does not recognise as booleans.
 	Positive string `json:",omitempty"`
-	// Encoding is "utf-8", "utf-16", "windows-1252" or "gbk". If it is empty, the encoding is
-	// detected.
+	// Encoding is the web name of the encoding of a file that is not Unicode, such as
+	// "windows-1252" or "shift_jis". UTF-8 and UTF-16 need none.
 	Encoding string `json:",omitempty"`
 	// Sheet is the name of the workbook sheet to read. It may be empty if only one visible sheet
 	// contains data.
@@ -118,8 +119,6 @@ func (c Config) Check() error {
 	}{
 		{"numbers", c.Numbers, dialects.NumberForms},
 		{"dates", c.Dates, []string{schemas.DatesDayFirst, schemas.DatesMonthFirst}},
-		{"encoding", c.Encoding, []string{dialects.EncodingUTF8, dialects.EncodingUTF16,
-			dialects.EncodingWindows, dialects.EncodingGBK}},
 	} {
 		if f.value != "" && !slices.Contains(f.words, f.value) {
 			return setting.Errorf(f.key, " is %s; expected one of %s", schemas.Quoted(f.value),
@@ -127,6 +126,9 @@ func (c Config) Check() error {
 		}
 	}
 	switch {
+	case c.Encoding != "" && charset.Name(c.Encoding) == "":
+		return setting.Errorf("encoding", " is %s; expected a web encoding, such as windows-1252, "+
+			"gbk or shift_jis", schemas.Quoted(c.Encoding))
 	case c.Separator != 0 && !slices.Contains(separators, c.Separator):
 		return setting.Errorf("separator", " is %q; expected one of %q", c.Separator, separators)
 	case c.DecimalComma && c.Numbers != "" && c.Numbers != dialects.NumbersComma:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/data/charset"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 )
@@ -114,7 +115,7 @@ func (f *rowReader) finishDialect() error {
 	}
 	d := *config.Earlier
 	updateNumbers(&d, fields.decimals)
-	updateEncoding(&d, cmp.Or(config.Encoding, config.Sample.given))
+	updateEncoding(&d, cmp.Or(charset.Name(config.Encoding), config.Decoding.legacy))
 	updateLabels(&d, fields)
 	d.Dates, d.Odd.Dates = updateForm(d.Dates, d.Odd.Dates, fields.times.order)
 	d.Zone = config.Zone

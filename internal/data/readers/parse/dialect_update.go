@@ -62,8 +62,8 @@ func updateNumbers(d *dialects.Dialect, s numberStyle) {
 // file's encoding.
 //
 // A UTF-8 file clears the saved encoding, because UTF-8 can be detected reliably. If a table's
-// files switch between windows-1252 and GBK, both encodings are saved until a later file shows
-// which one applies.
+// files switch between two other encodings, both are saved until the user names one of them for a
+// later file.
 func updateEncoding(d *dialects.Dialect, shown string) {
 	switch shown {
 	case dialects.EncodingUTF8:
@@ -157,8 +157,7 @@ func (f *fieldParser) checkAmbiguous() error {
 		return either(schemas.ErrDates, "dates", "dates", d.Dates, d.Odd.Dates)
 	case s.disputed && s.ambiguous:
 		return either(validate.ErrThousands, "numbers", "numbers", d.Numbers, d.Odd.Numbers)
-	case d.Odd.Encoding != "" && f.config.Encoding == "" && f.config.Sample.given != "" &&
-		guessEncoding(f.config.Sample.lines) != f.config.Sample.given:
+	case d.Odd.Encoding != "" && f.config.Encoding == "" && f.config.Decoding.legacy != "":
 		return either(validate.ErrEncoding, "characters", "encoding", d.Encoding, d.Odd.Encoding)
 	case d.Odd.Positive != "" && f.labels.isAmbiguous(d.Odd):
 		other := dialects.FlagText("positive", d.Odd.Positive)

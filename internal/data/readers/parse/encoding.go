@@ -9,12 +9,9 @@ import (
 	"io"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
+	"choir.example/internal/data/charset"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/data/validate"
@@ -74,7 +71,7 @@ func (p Parser) OpenText(r io.Reader, name string) (*bufio.Reader, error) {
 }
 
 // decodeText returns the text of an already decompressed file as UTF-8, without a byte-order mark.
-// The file's first bytes (head) are used to detect its encoding.
+// The file's first bytes (head) show whether it is UTF-16.
 func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reader, error) {
 	if err := checkIsText(head); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -82,8 +79,8 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 	if p.scoring != nil {
 		p.scoring.Mark = bytes.HasPrefix(head, utf8BOM) || hasUTF16BOM(head)
 	}
-	seen := cmp.Or(p.Sample, &EncodingSample{})
-	*seen = EncodingSample{r: in}
+	decoding := cmp.Or(p.Decoding, &Decoding{})
+	*decoding = Decoding{}
 	switch from := p.encodingOf(head); from {
 	case dialects.EncodingUTF16:
 		// Every UTF-16 line ending contains a zero byte. A file with no zero byte and no byte-order
@@ -96,14 +93,14 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 			p.scoring.Encoding = from
 		}
 		in = unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder().Reader(in)
-	case "":
-		in = seen
-		if usual := p.earlier().Encoding; usual == dialects.EncodingWindows ||
-			usual == dialects.EncodingGBK {
-			in = newLazyDecoder(seen, usual)
-		}
+	case "", dialects.EncodingUTF8:
 	default:
-		in = seen.decoded(from)
+		explicit := p.Encoding != ""
+		if explicit {
+			decoding.legacy = from
+		}
+		in = &legacyReader{in: bufio.NewReaderSize(in, BufferSize), name: from, explicit: explicit,
+			decoding: decoding}
 	}
 	size := BufferSize
 	if len(head) < BufferSize/16 { // the whole file, such as a posted row; decoding at most triples it
@@ -111,9 +108,6 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 	}
 	text := bufio.NewReaderSize(in, size)
 	head, _ = text.Peek(BufferSize)
-	if seen.err != nil {
-		return nil, fmt.Errorf("%s: %w", name, seen.err)
-	}
 	if bytes.HasPrefix(head, utf8BOM) {
 		_, _ = text.Discard(len(utf8BOM)) // cannot fail, because these bytes are buffered
 	}
@@ -121,38 +115,6 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 		return bufio.NewReaderSize(lineFeeds{text}, BufferSize), nil
 	}
 	return text, nil
-}
-
-// decoded returns a reader that converts the text read through c from the given encoding to UTF-8.
-func (c *EncodingSample) decoded(from string) io.Reader {
-	switch from {
-	case dialects.EncodingWindows:
-		c.given = from
-		return decodeStrictly(charmap.Windows1252, c)
-	case dialects.EncodingGBK:
-		c.given = from
-		return decodeStrictly(simplifiedchinese.GB18030, c)
-	}
-	return c
-}
-
-// decodeStrictly decodes r to UTF-8. Bytes that are invalid in the encoding become invalid UTF-8
-// rather than U+FFFD, so that their row is rejected.
-func decodeStrictly(e encoding.Encoding, r io.Reader) io.Reader {
-	return transform.NewReader(r, strictDecoder{e.NewDecoder()})
-}
-
-type strictDecoder struct{ transform.Transformer }
-
-func (d strictDecoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
-	written, read, err = d.Transformer.Transform(dst, src, atEOF)
-	for rest := dst[:written]; ; {
-		at := bytes.Index(rest, []byte("\ufffd"))
-		if at < 0 {
-			return written, read, err
-		}
-		rest = rest[at+copy(rest[at:], "\xfe\xfe\xfe"):]
-	}
 }
 
 // Peek returns the first characters of a file, and a reader for the whole file.
@@ -199,8 +161,8 @@ func checkIsText(head []byte) error {
 }
 
 // encodingOf returns the encoding of a file that starts with the given bytes. A byte-order mark or
-// the zero bytes typical of UTF-16 take precedence. Otherwise p.Encoding is used. If that option is
-// empty, the encoding is guessed from the bytes.
+// the zero bytes typical of UTF-16 take precedence. Otherwise p.Encoding is used, or else the
+// table's saved encoding.
 func (p Parser) encodingOf(head []byte) string {
 	zero := func(at int) bool { return len(head) > at+2 && head[at] == 0 && head[at+2] == 0 }
 	switch {
@@ -208,32 +170,16 @@ func (p Parser) encodingOf(head []byte) string {
 		return dialects.EncodingUTF8
 	case hasUTF16BOM(head), zero(0), zero(1):
 		return dialects.EncodingUTF16
-	case p.Encoding == "" && p.earlier().Encoding == dialects.EncodingUTF16 &&
-		bytes.IndexByte(head, 0) >= 0:
-		return dialects.EncodingUTF16
-	case p.Encoding == "" && looksLikeGBK(head):
-		return dialects.EncodingGBK
+	case p.Encoding != "":
+		return charset.Name(p.Encoding)
+	case p.earlier().Encoding == dialects.EncodingUTF16 && bytes.IndexByte(head, 0) < 0:
+		return ""
 	}
-	return p.Encoding
+	return charset.Name(p.earlier().Encoding)
 }
 
 func hasUTF16BOM(head []byte) bool {
 	return bytes.HasPrefix(head, []byte{0xff, 0xfe}) || bytes.HasPrefix(head, []byte{0xfe, 0xff})
-}
-
-// DetectEncoding reads a file until it has a sample of non-ASCII lines, and returns their likely
-// encoding. It returns "" if the encoding is UTF-8 or unknown.
-func DetectEncoding(r io.Reader) string {
-	seen := &EncodingSample{}
-	text, err := Parser{Config: Config{Encoding: dialects.EncodingUTF8, Own: true},
-		Sample: seen}.OpenText(r, "")
-	for err == nil && len(seen.lines) < sampleBytes {
-		_, err = text.Discard(BufferSize)
-	}
-	if guess := guessEncoding(seen.lines); guess != dialects.EncodingUTF8 {
-		return guess
-	}
-	return ""
 }
 
 // byteOrder detects the byte order of UTF-16 text from the positions of the zero bytes in digits,

@@ -28,8 +28,8 @@ type Parser struct {
 	Config
 	Decoder Decoder // opens Parquet files and workbooks; if nil, they are rejected
 
-	Texts  *[]string       // if not nil, receives the current row's text for each column
-	Sample *EncodingSample // if not nil, collects evidence of the file's encoding
+	Texts    *[]string // if not nil, receives the current row's text for each column
+	Decoding *Decoding // if not nil, receives the file's encoding
 
 	// extraColumn names a column to decode even if the schema ignores it, such as the column that a
 	// Filter tests.

@@ -313,8 +313,8 @@ func (sc *scoringState) afterRow(f *rowReader) error {
 	if sc == nil {
 		return nil
 	}
-	if given := f.fields.config.Sample.given; given != "" {
-		sc.Encoding = given
+	if sc.Encoding != dialects.EncodingUTF16 {
+		sc.Encoding = f.fields.config.Decoding.legacy
 	}
 	return f.checkConflict()
 }
