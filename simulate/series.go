@@ -3,7 +3,6 @@ package simulate
 import (
 	"bufio"
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // pointJSON is the JSON form of a Point. It omits metrics that were not evaluated, because JSON has
@@ -131,7 +132,7 @@ var pointColumns = []string{"round", "accuracy", "loss", "model_digest", "update
 // WriteCSV writes points as CSV with a header row. The metrics in Point.Details come last, sorted
 // by name. Metrics that were not evaluated are left empty.
 func WriteCSV(w io.Writer, points []Point) error {
-	if err := csv.NewWriter(w).WriteAll(CSVRows(points)); err != nil {
+	if err := csvwriter.New(w).WriteAll(CSVRows(points)); err != nil {
 		return fmt.Errorf("write rounds: %w", err)
 	}
 	return nil

@@ -2,7 +2,6 @@ package report
 
 import (
 	_ "embed"
-	"encoding/csv"
 	"fmt"
 	"html/template"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	"choir.example/simulate"
@@ -185,14 +185,13 @@ func (r *Report) WriteCSV(w io.Writer) error {
 		"loss", "sent_bytes", "received_bytes", "model_digest", "diverged", "auc"}, keys...)}
 	metrics := slices.DeleteFunc(r.metricNames(),
 		func(name string) bool { return slices.Contains(rows[0], name) })
-	rows[0] = inert(slices.Concat(rows[0], []string{"saturated", "skipped_rounds", "warnings"},
-		metrics))
+	rows[0] = slices.Concat(rows[0], []string{"saturated", "skipped_rounds", "warnings"}, metrics)
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
 			rows = append(rows, run.row(s, r.values(s, keys), metrics))
 		}
 	}
-	if err := csv.NewWriter(w).WriteAll(rows); err != nil {
+	if err := csvwriter.New(w).WriteAll(rows); err != nil {
 		return fmt.Errorf("write table: %w", err)
 	}
 	return nil
@@ -216,9 +215,9 @@ func (r *Report) WriteRounds(w io.Writer) error {
 		}
 	}
 	for i, cells := range simulate.CSVRows(points) {
-		rows[i] = inert(slices.Concat(rows[i], cells))
+		rows[i] = slices.Concat(rows[i], cells)
 	}
-	if err := csv.NewWriter(w).WriteAll(rows); err != nil {
+	if err := csvwriter.New(w).WriteAll(rows); err != nil {
 		return fmt.Errorf("write rounds: %w", err)
 	}
 	return nil
@@ -266,24 +265,5 @@ func (r *Run) row(s *Setup, settings, metrics []string) []string {
 		}
 		row = append(row, cell)
 	}
-	return inert(row)
-}
-
-// inert applies Inert to each cell, in place.
-func inert(row []string) []string {
-	for i, cell := range row {
-		row[i] = Inert(cell)
-	}
 	return row
-}
-
-// Inert escapes a CSV cell against formula injection. Spreadsheets evaluate a non-numeric cell that
-// starts with =, +, -, @, a tab or a carriage return, so Inert prefixes such a cell with an
-// apostrophe.
-func Inert(cell string) string {
-	if _, err := strconv.ParseFloat(cell, 64); err != nil && cell != "" &&
-		strings.ContainsRune("=+-@\t\r", rune(cell[0])) {
-		return "'" + cell
-	}
-	return cell
 }

@@ -309,9 +309,6 @@ func TestCSVHoldsNoFormulas(t *testing.T) {
 			t.Errorf("%q: %q, %v", name, rows, err)
 		}
 	}
-	if got := Inert("-1.5e-3"); got != "-1.5e-3" {
-		t.Errorf("a number became %s", got)
-	}
 }
 
 // A diverged run has no final accuracy. Tables mark it as diverged and exclude it from means.

@@ -1,7 +1,6 @@
 package datatest
 
 import (
-	"encoding/csv"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // DraftOf infers a schema from text and then reads text with that schema. The test fails unless
@@ -52,7 +52,7 @@ func DraftFor(t *testing.T, text string, want infer.DraftOptions) *infer.Draft {
 func MakeCSV(header string, rows int, row func(i int, r *rand.Rand) []any) string {
 	var b strings.Builder
 	b.WriteString(header + "\n")
-	w, r := csv.NewWriter(&b), rand.New(rand.NewPCG(4, 1))
+	w, r := csvwriter.Verbatim(&b), rand.New(rand.NewPCG(4, 1))
 	for i := range rows {
 		var fields []string
 		for _, v := range row(i, r) {

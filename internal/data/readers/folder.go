@@ -2,7 +2,6 @@ package readers
 
 import (
 	"bytes"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 	"choir.example/internal/data/readers/parquet"
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // Open opens a data file to be read by Format.Read with the options c. It marks the file as trusted
@@ -81,7 +81,7 @@ func headerOnlyCSV(s *schemas.Schema) (io.ReadSeekCloser, error) {
 		header = append(header, s.Columns[k].Name)
 	}
 	var text bytes.Buffer
-	err := csv.NewWriter(&text).WriteAll([][]string{header})
+	err := csvwriter.Verbatim(&text).WriteAll([][]string{header})
 	return nopCloser{bytes.NewReader(text.Bytes())}, err
 }
 
@@ -134,6 +134,6 @@ func listImages(dir fs.FS, s *schemas.Schema, unlabelled bool) ([]byte, error) {
 		return nil, err
 	}
 	var list bytes.Buffer
-	err = csv.NewWriter(&list).WriteAll(rows)
+	err = csvwriter.Verbatim(&list).WriteAll(rows)
 	return list.Bytes(), err
 }

@@ -2,7 +2,6 @@ package readers
 
 import (
 	"cmp"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // Plain converts a data file to canonical CSV, so that it can be sent elsewhere. Every version of
@@ -28,7 +28,7 @@ func (f Format) Plain(
 	for _, c := range fileSchema(s).Columns {
 		names = append(names, c.Name)
 	}
-	out := csv.NewWriter(w)
+	out := csvwriter.Verbatim(w)
 	write := func(texts []string, _ []int) error { return out.Write(texts) }
 	if how.Growth != nil && s.Grow {
 		write = objectWriter(w, names)

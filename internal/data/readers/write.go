@@ -1,11 +1,11 @@
 package readers
 
 import (
-	"encoding/csv"
 	"fmt"
 	"io"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // WriteCSV writes rows in the format that ReadCSV reads: a header and one line per row, with an
@@ -26,7 +26,7 @@ func WriteCSV(w io.Writer, s *schemas.Schema, rows []schemas.Row) error {
 			return fmt.Errorf("write CSV: row %d: %w", i+1, err)
 		}
 	}
-	cw := csv.NewWriter(w)
+	cw := csvwriter.Verbatim(w)
 	fields, places := make([]string, len(s.Columns)), schemas.Places(s)
 	for i := range s.Columns {
 		fields[i] = s.Columns[i].Name

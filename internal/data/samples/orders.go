@@ -2,13 +2,14 @@ package samples
 
 import (
 	"bytes"
-	"encoding/csv"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
+
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // OrderExport is one CSV file produced by GenerateOrders.
@@ -127,8 +128,7 @@ func (s till) export(orders []order, outcomes bool) []byte {
 			strconv.Itoa(o.items), strconv.Itoa(o.discount), o.payment, returned})
 	}
 	var text bytes.Buffer
-	w := csv.NewWriter(&text)
-	w.Comma = s.comma
+	w := csvwriter.NewSeparated(&text, s.comma)
 	for _, row := range rows {
 		if !outcomes {
 			row = row[:len(row)-1]

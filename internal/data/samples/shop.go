@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	_ "embed"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // Shop is a synthetic web shop with users, items, sessions in which a user views an item, and the
@@ -171,7 +171,7 @@ func (s *Shop) probability(v session) float64 {
 // output. If the progress callback is not nil, it is called periodically with the number of
 // sessions written.
 func (s *Shop) Sessions(sessions, purchases io.Writer, progress func(done, all int64)) error {
-	out, bought := csv.NewWriter(sessions), csv.NewWriter(purchases)
+	out, bought := csvwriter.Verbatim(sessions), csvwriter.Verbatim(purchases)
 	err := errors.Join(
 		out.Write([]string{"session", "user", "item", "hour", "device", "source", "category", "favourite",
 			"price", "discount",
@@ -231,7 +231,7 @@ func money(x float64) string { return strconv.FormatFloat(x, 'f', 2, 64) }
 
 // writeUsers writes the users as CSV.
 func (s *Shop) writeUsers(w io.Writer) error {
-	out := csv.NewWriter(w)
+	out := csvwriter.Verbatim(w)
 	err := out.Write([]string{"user", "favourite", "usual_spend", "visits"})
 	for i, u := range s.users {
 		err = errors.Join(err,
@@ -244,7 +244,7 @@ func (s *Shop) writeUsers(w io.Writer) error {
 
 // writeItems writes the items as CSV.
 func (s *Shop) writeItems(w io.Writer) error {
-	out := csv.NewWriter(w)
+	out := csvwriter.Verbatim(w)
 	err := out.Write([]string{"item", "category", "price", "rating"})
 	for i, it := range s.items {
 		err = errors.Join(err,

@@ -18,6 +18,7 @@ import (
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // tables has one directory per built-in table, with schema.json, train.csv.gz and test.csv.gz.
@@ -118,7 +119,7 @@ func unpackTable(path string) ([]byte, error) {
 // WriteCSV writes the given rows as they appear in the table's original CSV files. The output
 // includes the full texts, although a Row stores only their hashes.
 func (t *Table) WriteCSV(w io.Writer, rows []schemas.Row) error {
-	cw := csv.NewWriter(w)
+	cw := csvwriter.Verbatim(w)
 	if err := cw.Write(t.header); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -89,7 +90,7 @@ func (p *Pushed) splitValidation(req *choirv1.SubmitJobRequest, limit int, reque
 			some = append(some, lines[i+1])
 		}
 		var out bytes.Buffer
-		if err := csv.NewWriter(&out).WriteAll(some); err != nil {
+		if err := csvwriter.Verbatim(&out).WriteAll(some); err != nil {
 			return err
 		}
 		if *set, err = compress(out.Bytes(), p.Validation, limit); err != nil {

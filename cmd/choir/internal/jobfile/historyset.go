@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // fillHistory rewrites a public set in canonical CSV with its history features, which coordinators
@@ -42,7 +43,7 @@ func fillHistory(
 		return err
 	}
 	set.Reset()
-	in, out := csv.NewReader(bytes.NewReader(text)), csv.NewWriter(set)
+	in, out := csv.NewReader(bytes.NewReader(text)), csvwriter.Verbatim(set)
 	defer out.Flush()
 	header, err := in.Read()
 	places, numbers := schemas.Places(s), runningNumbers{}

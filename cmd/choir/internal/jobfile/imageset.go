@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/job/jobspec"
 )
 
@@ -90,6 +91,6 @@ func asJPEG(set []byte, column string, quality int) ([]byte, error) {
 		}
 		row[at] = base64.StdEncoding.EncodeToString(file.Bytes())
 	}
-	err = csv.NewWriter(&out).WriteAll(rows)
+	err = csvwriter.Verbatim(&out).WriteAll(rows)
 	return out.Bytes(), err
 }

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
+	"choir.example/internal/encoding/csvwriter"
 )
 
 // sumLines rewrites a public set of lines as their totals. Zeros and features make those larger
@@ -23,7 +24,7 @@ func sumLines(
 	if err != nil {
 		return err
 	}
-	out, cells := csv.NewWriter(set), records[0]
+	out, cells := csvwriter.Verbatim(set), records[0]
 	var formats []func(schemas.Row) string
 	for field := range cells {
 		formats = append(formats, cellFormat(s, field, records, lines))

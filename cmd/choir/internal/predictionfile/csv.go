@@ -3,7 +3,6 @@ package predictionfile
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"choir.example/internal/data/charset"
 	"choir.example/internal/data/dialects"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/model/task"
 )
 
@@ -20,8 +20,9 @@ type csvFormat struct {
 	usedNames nameSet
 	classes   []string
 
-	layout        dialects.Layout
-	headerWritten bool
+	layout dialects.Layout
+	text   bytes.Buffer      // the lines of one call of Append, in UTF-8
+	out    *csvwriter.Writer // writes to text; nil until the header is written
 	// forceUTF8 is true if the output must be UTF-8, because the input file's encoding cannot
 	// represent the class names.
 	forceUTF8 bool
@@ -31,57 +32,58 @@ func (t *csvFormat) Append(
 	b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor,
 ) []byte {
 	t.layout = layout
-	start, answered := len(b), 0
-	if !t.headerWritten {
-		t.headerWritten, b = true, t.appendHeader(b, outputs)
+	t.text.Reset()
+	if t.out == nil {
+		t.out = csvwriter.NewSeparated(&t.text, rune(layout.Separator))
+		t.writeHeader(outputs)
 	}
+	var cells []string
+	answered := 0
 	for _, row := range rows {
-		for _, cell := range fitToWidth(row, len(layout.Header), layout.Separator) {
-			b = t.appendCell(b, cell)
-		}
+		cells = append(cells[:0], fitToWidth(row, len(layout.Header), layout.Separator)...)
 		for i := range outputs {
-			o := &outputs[i]
-			for k, width := 0, max(o.Width, 1); k < width; k++ {
+			width := max(outputs[i].Width, 1)
+			for k := range width {
+				cell := ""
 				if row.Error == "" {
-					b = t.appendOutput(b, o, answered*width+k)
-				} else {
-					b = t.appendCell(b, "")
+					cell = t.cell(&outputs[i], answered*width+k)
 				}
+				cells = append(cells, cell)
 			}
 		}
 		if row.Error == "" {
 			answered++
 		}
-		b = t.endLine(t.appendCell(b, row.Error))
+		cells = append(cells, row.Error)
+		t.writeRow(cells)
 	}
+	text := t.text.Bytes()
 	if e := charset.Get(layout.Encoding); e != nil && !t.forceUTF8 {
 		// The conversion cannot fail, because characters that the encoding lacks are replaced.
-		text, _ := encoding.ReplaceUnsupported(e.NewEncoder()).Bytes(b[start:])
-		b = append(b[:start], text...)
+		text, _ = encoding.ReplaceUnsupported(e.NewEncoder()).Bytes(text)
 	}
-	return b
+	return append(b, text...)
 }
 
-func (t *csvFormat) appendHeader(b []byte, outputs []task.Tensor) []byte {
+func (t *csvFormat) writeHeader(outputs []task.Tensor) {
 	if e := charset.Get(t.layout.Encoding); e != nil {
 		_, err := e.NewEncoder().String(strings.Join(t.classes, ""))
 		t.forceUTF8 = err != nil
 	}
 	if t.layout.Mark || t.forceUTF8 {
-		b = append(b, "\ufeff"...)
+		t.text.WriteString("\ufeff")
 	}
 	if t.layout.Declared {
-		b = t.endLine(append(b, 's', 'e', 'p', '=', t.layout.Separator, t.layout.Separator))
+		fmt.Fprintf(&t.text, "sep=%c", t.layout.Separator)
+		t.endLine()
 	}
-	for _, name := range t.layout.Header {
-		b = t.appendCell(b, name)
-	}
+	names := slices.Clone(t.layout.Header)
 	for _, o := range outputs {
 		for _, name := range t.columns(o) {
-			b = t.appendCell(b, t.usedNames.unique(name))
+			names = append(names, t.usedNames.unique(name))
 		}
 	}
-	return t.endLine(t.appendCell(b, t.usedNames.unique(errorColumn)))
+	t.writeRow(append(names, t.usedNames.unique(errorColumn)))
 }
 
 // columns returns the CSV column names for a model output.
@@ -102,79 +104,33 @@ func (t *csvFormat) columns(o task.Tensor) (all []string) {
 	return all
 }
 
-// endLine replaces the separator after the last cell with a line ending.
-func (t *csvFormat) endLine(b []byte) []byte {
-	b = b[:len(b)-1]
-	if t.layout.CRLF {
-		b = append(b, '\r')
-	}
-	return append(b, '\n')
+// writeRow writes the cells as one line.
+func (t *csvFormat) writeRow(cells []string) {
+	_ = t.out.Write(cells) // writing to a buffer cannot fail
+	t.out.Flush()
+	// The CRLF mode of encoding/csv would also change the line breaks inside of cells.
+	t.text.Truncate(t.text.Len() - 1)
+	t.endLine()
 }
 
-// appendOutput appends element i of a model output to b as a CSV cell, followed by a separator.
-func (t *csvFormat) appendOutput(b []byte, o *task.Tensor, i int) []byte {
-	start := len(b)
+func (t *csvFormat) endLine() {
+	if t.layout.CRLF {
+		t.text.WriteByte('\r')
+	}
+	t.text.WriteByte('\n')
+}
+
+// cell formats element i of a model output.
+func (t *csvFormat) cell(o *task.Tensor, i int) string {
 	switch {
 	case len(o.Texts) > 0:
-		return t.appendCell(b, o.Texts[i])
+		return o.Texts[i]
 	case len(o.Flags) > 0:
-		return append(strconv.AppendBool(b, o.Flags[i]), t.layout.Separator)
+		return strconv.FormatBool(o.Flags[i])
 	}
-	b = appendNumber(b, o.Numbers[i])
-	if point := bytes.IndexByte(b[start:], '.'); point >= 0 && t.layout.DecimalComma {
-		b[start+point] = ','
-		if t.layout.Separator == ',' {
-			b = append(slices.Insert(b, start, '"'), '"')
-		}
+	number := string(appendNumber(make([]byte, 0, 32), o.Numbers[i]))
+	if t.layout.DecimalComma {
+		return strings.Replace(number, ".", ",", 1)
 	}
-	return append(b, t.layout.Separator)
-}
-
-// appendCell appends a text cell and a separator. It quotes the cell if necessary, and escapes
-// spreadsheet formulas.
-func (t *csvFormat) appendCell(b []byte, text string) []byte {
-	if isFormula(text) {
-		text = "'" + text
-	}
-	separator := t.layout.Separator
-	for i := range len(text) {
-		if c := text[i]; c == separator || c == '"' || c == '\n' || c == '\r' {
-			b = append(append(b, '"'), strings.ReplaceAll(text, `"`, `""`)...)
-			return append(b, '"', separator)
-		}
-	}
-	return append(append(b, text...), separator)
-}
-
-// amountPattern matches a signed number in any supported number format, such as -1.249,50 €.
-var amountPattern = regexp.MustCompile(`^[+-]\p{Sc}?(\d{1,3}([ .,'\x{a0}\x{202f}]\d{3})+([.,]\d*)?|` +
-	`\d+([.,]\d*)?|[.,]\d+)([eE][+-]?\d+)?([ \x{a0}]?[%\p{Sc}])?$`)
-
-// isFormula reports whether a spreadsheet might evaluate the cell as a formula. It ignores leading
-// spaces, because some spreadsheets trim them.
-func isFormula(text string) bool {
-	if text = strings.TrimLeft(text, " \n"); text == "" {
-		return false
-	}
-	switch text[0] {
-	case '=', '@', '\t', '\r':
-		return true
-	case '+', '-':
-		return !isDecimal(text[1:]) && !amountPattern.MatchString(strings.TrimRight(text, " "))
-	}
-	return false
-}
-
-// isDecimal reports whether text consists of digits and at most one point or comma. This quick test
-// saves matching most numbers against the regular expression amountPattern.
-func isDecimal(text string) bool {
-	signs := 0
-	for i := range len(text) {
-		if c := text[i]; c == '.' || c == ',' {
-			signs++
-		} else if c < '0' || c > '9' {
-			return false
-		}
-	}
-	return signs <= 1 && len(text) > signs
+	return number
 }

@@ -7,20 +7,6 @@ import (
 	"choir.example/model/task"
 )
 
-func TestFormulasAreNotNumbers(t *testing.T) {
-	for _, text := range []string{"=1", " =1", "+A1", "-2+3", "@x", "\tx", "\rx", "-", "-Inf",
-		"+49 170 12", "-1.2.3"} {
-		if !isFormula(text) {
-			t.Errorf("%q would be run", text)
-		}
-	}
-	for _, text := range []string{"", "a=b", "-3", "-3,5", "+.5", "-1.249,50 €", "-1e-5", "-5%"} {
-		if isFormula(text) {
-			t.Errorf("%q would become a text", text)
-		}
-	}
-}
-
 func TestCSVIsWrittenLikeTheFile(t *testing.T) {
 	window := []task.Tensor{{Name: "window", Width: 2, Numbers: []float64{-1.5, 2}}}
 	for _, c := range []struct {
@@ -55,5 +41,13 @@ func TestCSVKeepsTheFilesEncoding(t *testing.T) {
 		if string(got) != want {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
+	}
+}
+
+func TestCSVChangesOnlyFormulas(t *testing.T) {
+	layout := dialects.Layout{Separator: ',', CRLF: true, Header: []string{"@a", "b"}}
+	got := New(layout, false, nil, nil).Append(nil, layout, []Row{{Cells: []string{"=1", "x\ny"}}}, nil)
+	if want := "'@a,b,error\r\n'=1,\"x\ny\",\r\n"; string(got) != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }

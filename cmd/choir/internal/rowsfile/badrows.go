@@ -1,7 +1,6 @@
 package rowsfile
 
 import (
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -12,10 +11,10 @@ import (
 	"strings"
 
 	"choir.example/internal/data/validate"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/simulate/report"
 )
 
 // BadRowsFlag defines the --bad-rows flag.
@@ -28,7 +27,7 @@ type BadRowsFlag struct {
 type BadRows struct {
 	path string
 	file *os.File
-	out  *csv.Writer
+	out  *csvwriter.Writer
 	Rows int
 }
 
@@ -53,7 +52,7 @@ func NewBadRows(path string) (*BadRows, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--bad-rows: %w", err)
 	}
-	b := &BadRows{path: path, file: file, out: csv.NewWriter(file)}
+	b := &BadRows{path: path, file: file, out: csvwriter.New(file)}
 	return b, b.out.Write(badRowsHeader)
 }
 
@@ -92,8 +91,7 @@ func (b fileBadRows) Take(bad *validate.BadRow) error {
 		b.file = filepath.Join(b.file, bad.Part)
 	}
 	for _, cellErr := range bad.CellErrors() {
-		row := []string{report.Inert(b.file), strconv.Itoa(bad.Line), report.Inert(cellErr.Column),
-			report.Inert(cellErr.Err.Error())}
+		row := []string{b.file, strconv.Itoa(bad.Line), cellErr.Column, cellErr.Err.Error()}
 		if err := b.out.Write(row); err != nil {
 			return fmt.Errorf("--bad-rows: %w", err)
 		}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
@@ -182,7 +182,7 @@ func rowWriter(out *bufio.Writer, header []string, asJSON bool) func([]any) {
 			_ = lines.Encode(object)
 		}
 	}
-	table, cells := csv.NewWriter(out), make([]string, len(header)) // it adds no buffer of its own
+	table, cells := csvwriter.New(out), make([]string, len(header)) // it adds no buffer of its own
 	_ = table.Write(header)
 	return func(row []any) {
 		for i, value := range row {

@@ -3,7 +3,6 @@ package predictcmd
 import (
 	"bytes"
 	"context"
-	"encoding/csv"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
@@ -39,7 +39,7 @@ func (c *Command) readPlans(
 	}
 	defer file.Close()
 	var body bytes.Buffer
-	out, columns, isOwn := csv.NewWriter(&body), totals.PlanColumns(s.Schema), c.ownPlans(s.Schema)
+	out, columns, isOwn := csvwriter.Verbatim(&body), totals.PlanColumns(s.Schema), c.ownPlans(s.Schema)
 	_ = out.Write(columns) // a buffer cannot fail
 	rows, own := 0, 0
 	err = plansfile.Read(file, filepath.Base(c.Values[0]), kind, how, s.Schema, warn,

@@ -2,7 +2,6 @@ package querycmd
 
 import (
 	"cmp"
-	"encoding/csv"
 	"fmt"
 	"io"
 	"math"
@@ -11,9 +10,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/job/query"
 	"choir.example/internal/present/format"
-	"choir.example/simulate/report"
 )
 
 // suppressionNote warns that nodes omit small groups of rows from their totals. It is printed with
@@ -262,10 +261,5 @@ func printCSV(w io.Writer, s resultTable) error {
 		head = append(head, h.join("_"))
 	}
 	lines := append([][]string{head}, s.lines...)
-	for _, line := range lines {
-		for i, text := range line {
-			line[i] = report.Inert(text)
-		}
-	}
-	return csv.NewWriter(w).WriteAll(lines)
+	return csvwriter.New(w).WriteAll(lines)
 }

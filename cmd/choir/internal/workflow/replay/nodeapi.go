@@ -3,7 +3,6 @@ package replay
 import (
 	"bytes"
 	"context"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/node"
 )
 
@@ -64,7 +64,7 @@ func (t *table) csv(rows []Row) (*bytes.Buffer, error) {
 	for _, r := range rows {
 		lines = append(lines, r)
 	}
-	return file, csv.NewWriter(file).WriteAll(lines)
+	return file, csvwriter.Verbatim(file).WriteAll(lines)
 }
 
 // requestRows is the maximum number of rows in one request.

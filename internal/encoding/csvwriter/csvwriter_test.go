@@ -1,0 +1,43 @@
+package csvwriter
+
+import (
+	"encoding/csv"
+	"io"
+	"strings"
+	"testing"
+)
+
+func roundTrip(t *testing.T, create func(io.Writer) *Writer, cell string) string {
+	t.Helper()
+	var b strings.Builder
+	row := []string{"a", cell}
+	if err := create(&b).WriteAll([][]string{row}); err != nil || row[1] != cell {
+		t.Fatalf("the row became %q: %v", row, err)
+	}
+	read, err := csv.NewReader(strings.NewReader(b.String())).Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return read[1]
+}
+
+func TestFormulasBecomeText(t *testing.T) {
+	for _, cell := range []string{"=1", " =1", "+A1", "-2+3", "@x", "\tx", "\rx", "-", "-Inf+A1",
+		"+49 170 12", "-1.2.3", `=HYPERLINK("a","b")`} {
+		if got := roundTrip(t, New, cell); got != "'"+cell {
+			t.Errorf("%q became %q", cell, got)
+		}
+		if got := roundTrip(t, Verbatim, cell); got != cell {
+			t.Errorf("%q became %q in verbatim rows", cell, got)
+		}
+	}
+}
+
+func TestNumbersAndWordsStay(t *testing.T) {
+	for _, cell := range []string{"", "a=b", "-3", "-3,5", "+.5", "-1.249,50 €", "-1.5e-3", "-5%",
+		"+Inf"} {
+		if got := roundTrip(t, New, cell); got != cell {
+			t.Errorf("%q became %q", cell, got)
+		}
+	}
+}
