@@ -22,7 +22,6 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/kernel"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
@@ -64,6 +63,9 @@ func runProcess(t *cli.Terminal) int {
 
 // run parses the arguments, runs the command and returns the exit code.
 func run(ctx context.Context, args []string, t *cli.Terminal) int {
+	help := t.Out // the parser needs the file itself to find the terminal's width
+	t = new(*t)
+	t.Out, t.Err = cli.Escape(t.Out), cli.Escape(t.Err)
 	if err := kernel.Check(); err != nil {
 		return printError(t.Err, usererr.Usage(err.Error(),
 			"unset CHOIR_KERNEL to use the fastest kernels"))
@@ -73,7 +75,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	parser, err := kong.New(parserCommands(args), kong.Name("choir"), kong.UsageOnError(),
 		kong.Description("Federated learning: train a model across machines that keep their data "+
 			"private."),
-		kong.Writers(t.Out, t.Err), kong.Exit(func(code int) { exited = code }),
+		kong.Writers(help, t.Err), kong.Exit(func(code int) { exited = code }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Help(printHelp), durationMapper())
 	if err != nil {
 		return printError(t.Err, err)
@@ -167,7 +169,7 @@ func printError(errs io.Writer, err error) int {
 	case errors.As(err, &hintText):
 		hint = hintText.Hint
 	}
-	fmt.Fprintf(errs, "choir: error: %s\n", format.ShowBidi([]byte(err.Error())))
+	fmt.Fprintf(errs, "choir: error: %v\n", err)
 	if hint != "" {
 		fmt.Fprintf(errs, "hint: %s\n", hint)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"unicode"
+	"unicode/utf8"
 )
 
 // bidi matches Unicode's Bidi_Control characters.
@@ -29,15 +31,34 @@ func OneLine(text string) string {
 
 var lineBreaking = regexp.MustCompile(`[\p{Cc}\p{Zl}\p{Zp}]`)
 
-// EscapeBidi replaces the bidirectional control characters in JSON text with \u escapes. The
-// decoded value does not change.
-func EscapeBidi(text []byte) []byte {
-	return bidi.ReplaceAllFunc(text, func(b []byte) []byte {
-		return fmt.Appendf(nil, `\u%04x`, bytes.Runes(b)[0])
-	})
+// isControl reports whether r can control a terminal or reorder the text that it shows.
+func isControl(r rune) bool {
+	return unicode.IsControl(r) && r != '\n' && r != '\t' ||
+		r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
 }
 
-// WriteJSON writes v as one line of JSON. It escapes bidirectional control characters, but not HTML
+// ShowControls is like ShowBidi but also replaces control characters. It keeps tabs, line endings
+// and bytes that are not UTF-8.
+func ShowControls(text []byte) []byte { return replaceControls(text, "[U+%04X]") }
+
+func replaceControls(text []byte, marker string) []byte {
+	var out []byte
+	for {
+		at := bytes.IndexFunc(text, isControl)
+		if at < 0 {
+			return append(out, text...)
+		}
+		r, size := utf8.DecodeRune(text[at:])
+		if bytes.HasPrefix(text[at:], []byte("\r\n")) {
+			out = append(out, text[:at+size]...)
+		} else {
+			out = fmt.Appendf(append(out, text[:at]...), marker, r)
+		}
+		text = text[at+size:]
+	}
+}
+
+// WriteJSON writes v as one line of JSON. It escapes all control characters, but not HTML
 // characters.
 func WriteJSON(w io.Writer, v any) error {
 	var b bytes.Buffer
@@ -46,6 +67,6 @@ func WriteJSON(w io.Writer, v any) error {
 	if err := e.Encode(v); err != nil {
 		return err
 	}
-	_, err := w.Write(EscapeBidi(b.Bytes()))
+	_, err := w.Write(replaceControls(b.Bytes(), `\u%04x`))
 	return err
 }

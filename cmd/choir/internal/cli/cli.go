@@ -15,7 +15,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Terminal holds a command's output streams. Data goes to Out and messages go to Err.
+// Terminal holds a command's output streams. Results go to Out and messages go to Err. Both escape
+// control characters; PrintJSON and Data write what programs read.
 type Terminal struct {
 	Out, Err io.Writer
 	// Args is the command line, without the name of the program.

@@ -20,12 +20,3 @@ func (n nameWriter) Write(p []byte) (int, error) {
 	}
 	return len(p), nil
 }
-
-// verbatim undoes ShowNames: it returns the writer that w wraps. Any other writer is returned
-// unchanged.
-func verbatim(w io.Writer) io.Writer {
-	if n, ok := w.(nameWriter); ok {
-		return n.w
-	}
-	return w
-}

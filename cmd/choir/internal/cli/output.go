@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -38,7 +39,7 @@ func (o OutputFlag) PrintResult(
 }
 
 // PrintJSON writes v as JSON, followed by a newline.
-func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(verbatim(w), v) }
+func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(raw(w), v) }
 
 // Table formats rows as aligned columns. An empty cell is shown as a dash.
 type Table struct {
@@ -57,13 +58,11 @@ func NewTable(head ...string) *Table { return &Table{head: head} }
 // that would alter the data.
 func NewDataTable(head ...string) *Table { return &Table{head: head, data: true} }
 
-// Add appends a row.
+// Add appends a row. Each cell stays on one line.
 func (t *Table) Add(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		if row[i] = string(format.ShowBidi(fmt.Append(nil, c))); row[i] == "" {
-			row[i] = "-"
-		}
+		row[i] = cmp.Or(format.OneLine(fmt.Sprint(c)), "-")
 		if !t.data {
 			row[i] = names.Show(row[i])
 		}
@@ -79,7 +78,12 @@ func (t *Table) Print(w io.Writer, none string) error {
 		return err
 	}
 	// Align the columns here, because text/tabwriter counts a double-width character as one column.
-	lines, widths := append([][]string{t.head}, t.rows...), map[int]int{}
+	lines := [][]string{nil}
+	for _, name := range t.head {
+		lines[0] = append(lines[0], format.OneLine(name))
+	}
+	lines = append(lines, t.rows...)
+	widths := map[int]int{}
 	for _, line := range lines {
 		for i, cell := range line {
 			widths[i] = max(widths[i], uniseg.StringWidth(cell))
@@ -129,7 +133,7 @@ func ShellQuote(text string) string {
 
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
-	f, ok := verbatim(w).(*os.File)
+	f, ok := raw(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 )
 
 // Meter shows the progress of a task that takes more than two seconds. On a terminal it draws a
@@ -93,8 +94,12 @@ func (m *Meter) Rounds(first, done, total int, detail string) {
 	m.lastPrinted = now
 	m.draw(uint64(done), uint64(total), progressbar.OptionShowCount(),
 		progressbar.OptionSetPredictTime(false), progressbar.OptionSetElapsedTime(false))
-	m.bar.Describe(m.label + ": " + detail)
+	m.bar.Describe(caption(m.label + ": " + detail))
 }
+
+// caption prepares the text of a progress bar. A bar moves the cursor, so it bypasses Escape and
+// ShowNames.
+func caption(text string) string { return format.OneLine(names.Show(text)) }
 
 // formatTimeLeft formats the remaining time. It returns "" if no time remains.
 func formatTimeLeft(left time.Duration) string {
@@ -113,8 +118,9 @@ func (m *Meter) draw(done, total uint64, options ...progressbar.Option) {
 		if limit == 0 {
 			limit = -1
 		}
-		options = append(options, progressbar.OptionSetWriter(m.w), progressbar.OptionClearOnFinish(),
-			progressbar.OptionSetWidth(24), progressbar.OptionSetDescription(m.label))
+		options = append(options, progressbar.OptionSetWriter(raw(m.w)),
+			progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(24),
+			progressbar.OptionSetDescription(caption(m.label)))
 		m.bar = progressbar.NewOptions64(limit, options...)
 	}
 	_ = m.bar.Set64(int64(done)) // a drawing error must not stop the task
@@ -170,16 +176,16 @@ func (s *Stages) End() {
 func (s *Stages) printLoop() {
 	ticker := time.NewTicker(ProgressDelay)
 	defer ticker.Stop()
-	before, after, clear := "", "\n", ""
+	clear, after := "", "\n"
 	if IsTerminal(s.w) {
-		before, after, clear = "\r\x1b[K", "", "\r\x1b[K"
+		clear, after = "\r\x1b[K", ""
 	}
 	printed := false
 	for {
 		select {
 		case <-s.stop:
 			if printed {
-				fmt.Fprint(s.w, clear)
+				fmt.Fprint(raw(s.w), clear)
 			}
 			return
 		case <-ticker.C:
@@ -187,7 +193,8 @@ func (s *Stages) printLoop() {
 			stage, since := s.stage, time.Since(s.start).Round(time.Second)
 			s.mu.Unlock()
 			if stage != "" {
-				fmt.Fprintf(s.w, "%s%s: %s, %v%s", before, s.label, stage, since, after)
+				fmt.Fprint(raw(s.w), clear)
+				fmt.Fprintf(s.w, "%s: %s, %v%s", s.label, stage, since, after)
 				printed = true
 			}
 		}
@@ -206,7 +213,7 @@ type StatusLine struct {
 func NewStatusLine(w io.Writer) *StatusLine {
 	s := &StatusLine{w: w}
 	if IsTerminal(w) {
-		s.bar = progressbar.NewOptions(1, progressbar.OptionSetWriter(w),
+		s.bar = progressbar.NewOptions(1, progressbar.OptionSetWriter(raw(w)),
 			progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(24))
 	}
 	return s
@@ -216,7 +223,7 @@ func NewStatusLine(w io.Writer) *StatusLine {
 func (s *StatusLine) Show(done, total int64, text string) {
 	if s.bar != nil {
 		s.bar.ChangeMax64(total)
-		s.bar.Describe(text)
+		s.bar.Describe(caption(text))
 		_ = s.bar.Set64(done) // a drawing error must not stop the task
 		return
 	}

@@ -67,7 +67,7 @@ func (t *Table) Print(w io.Writer) error {
 	}
 	values := cli.NewDataTable("LABEL VALUE", "ROWS", "MEANING")
 	for _, v := range t.Values {
-		values.Add(format.OneLine(v.Text), v.Rows, v.Meaning)
+		values.Add(v.Text, v.Rows, v.Meaning)
 	}
 	if err := values.Print(w, ""); err != nil {
 		return err

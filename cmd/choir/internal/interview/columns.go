@@ -139,7 +139,7 @@ func (v *interview) askAmong(columns []columntable.Column, title, text string) (
 	}
 	list := cli.NewDataTable("#", "COLUMN", "SCORE", "EXAMPLES")
 	for i, c := range columns {
-		list.Add(position(q.options, i), format.OneLine(c.Name), c.ScoreText(), v.examples(c.Examples))
+		list.Add(position(q.options, i), c.Name, c.ScoreText(), v.examples(c.Examples))
 	}
 	fmt.Fprintln(v.Out, "\n"+title)
 	if err := list.Print(v.Out, ""); err != nil {

@@ -16,7 +16,6 @@ import (
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/present/format"
 )
 
 // Flag is a command-line flag. The value of a boolean flag is empty.
@@ -87,7 +86,7 @@ func (v *interview) start() (err error) {
 	}
 	list := cli.NewDataTable("#", "COLUMN", "EXAMPLES")
 	for i, c := range v.current.Files {
-		list.Add(position(v.columns(nil), i), format.OneLine(c.Name), v.examples(c.Examples))
+		list.Add(position(v.columns(nil), i), c.Name, v.examples(c.Examples))
 	}
 	if err := list.Print(v.Out, ""); err != nil {
 		return err

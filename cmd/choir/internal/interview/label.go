@@ -10,7 +10,6 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/internal/data/infer"
-	"choir.example/internal/present/format"
 )
 
 // The answers that say what to predict about the label. The last two are also flags.
@@ -111,7 +110,7 @@ func (v *interview) askValues(
 func (v *interview) listValues(values []string, column infer.Summary) error {
 	list := cli.NewDataTable("#", "VALUE", "ROWS")
 	for i, value := range values {
-		list.Add(position(values, i), format.OneLine(value), column.Counts[value])
+		list.Add(position(values, i), value, column.Counts[value])
 	}
 	if column.Empty > 0 {
 		list.Add("", "(empty)", column.Empty)

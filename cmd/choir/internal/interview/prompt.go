@@ -131,7 +131,7 @@ func numbered(options []string) bool {
 
 // explain says why an answer failed.
 func (p prompt) explain(err error) {
-	fmt.Fprintf(p.out, "%s\n", format.ShowBidi([]byte(err.Error())))
+	fmt.Fprintf(p.out, "%s\n", err)
 	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
 		fmt.Fprintf(p.out, "hint: %s\n", hinted.Hint)
 	}

@@ -247,7 +247,7 @@ func importEach(ctx context.Context, t *cli.Terminal, each []*Command) error {
 
 // printError prints an error that does not end the command.
 func printError(t *cli.Terminal, err error) {
-	fmt.Fprintf(t.Err, "choir: error: %s\n", format.ShowBidi([]byte(err.Error())))
+	fmt.Fprintf(t.Err, "choir: error: %s\n", err)
 	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
 		fmt.Fprintf(t.Err, "hint: %s\n", hinted.Hint)
 	}

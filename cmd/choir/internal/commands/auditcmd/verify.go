@@ -2,7 +2,6 @@ package auditcmd
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"os"
 	"strings"
@@ -193,5 +192,5 @@ func (c *verifyCommand) printJSON(t *cli.Terminal, r audit.Report, since []audit
 	if since != nil {
 		out["since"] = since
 	}
-	return json.NewEncoder(t.Out).Encode(out)
+	return cli.PrintJSON(t.Out, out)
 }

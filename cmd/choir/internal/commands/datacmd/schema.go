@@ -196,7 +196,7 @@ func (c *schemaCommand) draftFile(ctx context.Context, t *cli.Terminal) error {
 		err = d.SetEncoder(t, c.Encoder, c.Draft)
 	}
 	if err == nil {
-		_, err = t.Out.Write(d.Text)
+		_, err = cli.Data(t.Out).Write(d.Text)
 	}
 	return err
 }
@@ -214,7 +214,7 @@ func (c *schemaCommand) draftFolder(t *cli.Terminal) error {
 	}
 	text, err := rowsfile.DraftFolder(t, c.Draft, label, public)
 	if err == nil {
-		_, err = t.Out.Write(text)
+		_, err = cli.Data(t.Out).Write(text)
 	}
 	return err
 }

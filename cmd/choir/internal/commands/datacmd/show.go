@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/present/format"
@@ -114,10 +113,6 @@ func valueText(value any) string {
 	case string:
 		if strings.HasPrefix(v, "data:image/png;") {
 			return "(image; use -o json to get it)"
-		}
-		// Text from customers must not send control characters to the terminal.
-		if strings.ContainsFunc(v, unicode.IsControl) {
-			return strconv.Quote(v)
 		}
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64)

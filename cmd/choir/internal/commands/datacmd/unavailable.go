@@ -71,7 +71,7 @@ func (c *unavailableCommand) Run(ctx context.Context, t *cli.Terminal) (err erro
 	case len(list.Items) == 0:
 		fmt.Fprintln(t.Err, "choir: no items are unavailable")
 	default:
-		_, err = fmt.Fprintln(t.Out, strings.Join(list.Items, "\n"))
+		_, err = fmt.Fprintln(cli.Data(t.Out), strings.Join(list.Items, "\n"))
 	}
 	return err
 }

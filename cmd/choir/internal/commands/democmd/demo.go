@@ -5,7 +5,6 @@ package democmd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -139,7 +138,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	made = true
 	if c.Output == "json" {
-		err = json.NewEncoder(t.Out).Encode(r)
+		err = cli.PrintJSON(t.Out, r)
 	} else {
 		err = printDemo(t.Out, r, c.Keep)
 		fmt.Fprintln(t.Err, "next: see README.md for how to run an experiment and how to use your own "+

@@ -121,7 +121,7 @@ func (v *runView) text() (lines []string) {
 			line = "the latest run " + is + " a trial"
 		}
 		if v.Why != "" {
-			line += ": " + string(format.ShowBidi([]byte(v.Why)))
+			line += ": " + v.Why
 		}
 		lines = append(lines, line)
 	}

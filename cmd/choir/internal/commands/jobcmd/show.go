@@ -10,7 +10,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/runs"
@@ -196,7 +195,7 @@ func (v *jobView) printRuns(out io.Writer) error {
 			name += " (trial)"
 		}
 		tab.Add(name, c.Time, c.Rounds, c.Parties, c.Metric+parenthesized(c.Caveat), c.Baseline,
-			c.Outcome, c.Release, string(format.ShowBidi([]byte(c.Reason))))
+			c.Outcome, c.Release, c.Reason)
 	}
 	fmt.Fprintln(out)
 	err := tab.Print(out, "")

@@ -10,7 +10,6 @@ import (
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
-	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
@@ -205,7 +204,7 @@ func parenthesized(reason string) string {
 	if reason == "" {
 		return ""
 	}
-	return " (" + string(format.ShowBidi([]byte(reason))) + ")"
+	return " (" + reason + ")"
 }
 
 func (v *jobView) releaseText() string {

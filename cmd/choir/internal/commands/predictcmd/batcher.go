@@ -19,7 +19,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/predict/scoring"
-	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 )
 
@@ -147,7 +146,7 @@ func (b *batcher) addValidRow(line int, row schemas.Row) error {
 func (b *batcher) Take(bad *validate.BadRow) error {
 	b.badRows, b.firstBad = b.badRows+1, cmp.Or(b.firstBad, error(bad))
 	if b.badRows <= maxBadRowsShown {
-		fmt.Fprintf(b.t.Err, "no prediction: %s\n", format.ShowBidi([]byte(bad.Error())))
+		fmt.Fprintf(b.t.Err, "no prediction: %s\n", bad.Error())
 	}
 	var reasons []string
 	for _, f := range bad.CellErrors() {

@@ -94,7 +94,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 		return err
 	}
 	defer file.Close()
-	out := &predictionWriter{w: t.Out, scorer: s, asJSON: c.JSON(), buffering: size > 0,
+	out := &predictionWriter{w: cli.Data(t.Out), scorer: s, asJSON: c.JSON(), buffering: size > 0,
 		sampler: skew.NewSampler(s.Schema), lacksHistory: c.isModelFile()}
 	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
@@ -129,7 +129,7 @@ func checkPaths(path string, out io.Writer) error {
 	if err != nil {
 		return usererr.FileError("data", err)
 	}
-	if file, ok := out.(*os.File); ok && info.Mode().IsRegular() {
+	if file, ok := cli.Data(out).(*os.File); ok && info.Mode().IsRegular() {
 		if own, err := file.Stat(); err == nil && os.SameFile(info, own) {
 			return usererr.Usage(path+" is both the input and the output",
 				"write the output to a different file")

@@ -65,7 +65,7 @@ func (c *Command) forecast(ctx context.Context, t *cli.Terminal) error {
 		}
 		all = append(all, f)
 	}
-	return writeForecasts(t.Out, all, c.JSON())
+	return writeForecasts(cli.Data(t.Out), all, c.JSON())
 }
 
 func (c *Command) forecastOn(ctx context.Context, t *cli.Terminal, node string) (nodeForecast, error) {

@@ -31,7 +31,7 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	case "json":
 		return printJSON(t.Out, r, notes)
 	case "csv":
-		err = printCSV(t.Out, c.resultTable(r))
+		err = printCSV(cli.Data(t.Out), c.resultTable(r))
 	default:
 		err = printTable(t.Out, c.resultTable(r))
 	}
@@ -235,13 +235,13 @@ func formatQuantile(m query.MeasureResult, percent float64) string {
 func printTable(w io.Writer, s resultTable) error {
 	var head []string
 	for _, h := range s.head {
-		head = append(head, format.OneLine(strings.ToUpper(h.join(" "))))
+		head = append(head, strings.ToUpper(h.join(" ")))
 	}
 	table := cli.NewDataTable(head...)
 	for _, line := range s.lines {
 		var cells []any
 		for _, text := range line {
-			cells = append(cells, format.OneLine(text))
+			cells = append(cells, text)
 		}
 		table.Add(cells...)
 	}

@@ -41,6 +41,6 @@ func (c *showCommand) Run(t *cli.Terminal) error {
 	for _, e := range b.Expected {
 		fmt.Fprintf(t.Out, "# expected: %s\n", strings.TrimSpace(e.Text))
 	}
-	_, err = t.Out.Write(text)
+	_, err = cli.Data(t.Out).Write(text)
 	return err
 }

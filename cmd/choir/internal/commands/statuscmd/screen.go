@@ -58,7 +58,7 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	if len(blind) > 0 {
 		fmt.Fprintf(&b, "\nNot monitored:\n  %s\n", strings.Join(blind, "\n  "))
 	}
-	_, err := w.Write(format.ShowBidi([]byte(b.String())))
+	_, err := io.WriteString(w, b.String())
 	return err
 }
 

@@ -14,7 +14,6 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/platform/osfile"
-	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
@@ -156,7 +155,7 @@ func (d *deployment) printf(format string, args ...any) {
 
 // warn prints a non-fatal error and its hint.
 func (d *deployment) warn(err error) {
-	d.printf("choir: warning: %s", format.ShowBidi([]byte(err.Error())))
+	d.printf("choir: warning: %s", err)
 	if hint := hintOf(err); hint != "" {
 		d.printf("hint: %s", hint)
 	}
