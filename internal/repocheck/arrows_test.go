@@ -227,6 +227,7 @@ var contained = map[string][]string{
 		"simulate", "cmd/choir", "cmd/choir/internal/commands/...", "proto/...",
 		"cmd/choir/internal/jobfile",
 		"model/internal/onnx", "model/internal/onnxfile", "internal/job/jobspec"},
+
 	"golang.org/x/text/encoding/htmlindex": {"internal/data/charset"},
 }
 

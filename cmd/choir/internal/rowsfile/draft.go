@@ -97,7 +97,7 @@ func printWarnings(t *cli.Terminal, d *infer.Draft) {
 }
 
 // withDetected returns the format options that the flags select, together with those that schema
-// inference detected in the file, such as its encoding and its date format.
+// inference detected in the file, such as its number and date formats.
 func (f *Flags) withDetected(format string, how readers.CSV) dialects.Options {
 	read := f.options(format)
 	read.Numbers, read.Dates, read.Encoding = how.Numbers, how.Dates, how.Encoding

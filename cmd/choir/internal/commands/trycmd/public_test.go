@@ -145,6 +145,7 @@ func TestDataCoLosesOnlyItsLateColumns(t *testing.T) {
 	elapsed.Since, fraud.Positive = ordered, "SUSPECTED_FRAUD"
 	for _, c := range []*Command{days, elapsed, fraud} {
 		t.Run(c.Label, func(t *testing.T) {
+			c.Encoding = "windows-1252"
 			s, r := export{file: "dataco/orders.csv.gz", by: ordered, sorted: true}.check(t, c, late...)
 			var inputs []string
 			for _, column := range s.Columns {
