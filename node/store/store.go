@@ -72,6 +72,10 @@ func (s *Store) Ready() error { return s.table.Ready() }
 // Schema returns the store's schema, or nil if none has been set. Callers must not modify it.
 func (s *Store) Schema() *schemas.Schema { return s.table.Schema() }
 
+// InputSchema is like Schema, but sets Counter on a time column that holds counts. Use it to read
+// requests as the table reads rows.
+func (s *Store) InputSchema() *schemas.Schema { return s.importer.InputSchema() }
+
 // Revision returns the number of changes to the rows or the schema since the store was opened.
 func (s *Store) Revision() uint64 { return s.table.State().Revision }
 

@@ -394,8 +394,10 @@ func algorithmNeeds(settings []byte) uint32 {
 }
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each key
-// that needs a version above protocol.Floor, with Feature.NeededIf. None does yet.
-func SchemaNeeds([]byte) uint32 { return protocol.Oldest }
+// that needs a version above protocol.Floor, with Feature.NeededIf.
+func SchemaNeeds(schema []byte) uint32 {
+	return protocol.TimeColumns.NeededIf(bytes.Contains(schema, []byte(`"counter":`)))
+}
 
 func fieldsNeed(m protoreflect.Message) uint32 {
 	needed := uint32(protocol.Oldest)

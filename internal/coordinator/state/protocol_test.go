@@ -127,3 +127,14 @@ func TestSnapshotOfANewerVersionIsRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestNewKeysOfTimeColumnsNeedNewNodes(t *testing.T) {
+	for column, want := range map[string]uint32{
+		`{"name":"counter","kind":"time"}`:           protocol.Oldest,
+		`{"name":"at","kind":"time","counter":true}`: protocol.TimeColumns.Version(),
+	} {
+		if got := SchemaNeeds([]byte(`{"columns":[` + column + `]}`)); got != want {
+			t.Errorf("%s needs version %d, want %d", column, got, want)
+		}
+	}
+}

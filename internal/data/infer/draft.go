@@ -404,6 +404,7 @@ func (d *drafter) add(name string, among int) *profile {
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)
 	d.columns, p.line = append(d.columns, p), &d.line
 	p.kind = d.choices.kindOf(name)
+	p.namedAsTime = d.namesTime(p)
 	p.hidesRemarks = isMeasured(p.kind) ||
 		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
 	if SameName(name, d.options.Label) && !d.choices.Filled { // with Filled, omitted means false

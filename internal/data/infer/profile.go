@@ -58,6 +58,7 @@ type profile struct {
 	long           bool    // whether a value exceeds maxCategoryBytes
 	longValues     int     // number of such values
 	clock          bool    // whether a value is a time of day without a date
+	namedAsTime    bool    // see drafter.namesTime
 	periodValues   int     // number of months or weeks before the first other value
 	hasZero        bool    // whether a number is 0
 	bare           bool    // whether all numbers have only digits and a decimal point
@@ -277,7 +278,10 @@ func (p *profile) try(t *candidate, text string) {
 		p.checks.Number(*p.line, into[0])
 	case c.Kind == schemas.Time:
 		var x float64
-		t.rejected = schemas.ParseNumber(text, &x) == nil || !p.periods && schemas.IsPeriod(text)
+		_, serial := schemas.SerialDate(text)
+		number := serial || schemas.ParseNumber(text, &x) == nil
+		t.rejected = number && !p.isSerialDate(text) || !p.periods && schemas.IsPeriod(text)
+		c.Counter = number && t.rejected
 		p.clock = p.clock || schemas.ClockOnly(text)
 		p.offsets.observe(p.probe.YearFirst(text))
 	case c.Kind == schemas.Sequence:

@@ -193,7 +193,8 @@ func (d *drafter) takeLog(item, visitor, when *profile, used []*profile, out *Dr
 		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(n), "item looks like personal data "+
 			"and is", "items look like personal data and are")+" not listed")
 	}
-	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
+	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true,
+		Counter: when.isCounter()}
 	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+when.missing(d.rows))
 	out.Schema.Baskets = true
 	for _, p := range d.columns {

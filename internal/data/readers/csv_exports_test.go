@@ -248,11 +248,6 @@ func TestPartsOfTimes(t *testing.T) {
 	if err != nil || !math.IsNaN(rows[0][1]) || !math.IsNaN(rows[0][3]) {
 		t.Errorf("without a time: %v, %v", rows, err)
 	}
-	if _, _, err := datatest.ReadAll(s, "at,bought\n46082,yes\n"); err == nil ||
-		!strings.Contains(err.Error(),
-			`v.csv:2: column at: "46082" looks like a spreadsheet's serial date`) {
-		t.Errorf("a day's number: %v", err)
-	}
 	if _, _, err := datatest.ReadAll(s, "at,hour,bought\n,3,yes\n"); err == nil {
 		t.Error("the file has a column that is made of another")
 	}

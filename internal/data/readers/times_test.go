@@ -2,10 +2,13 @@ package readers_test
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"choir.example/internal/data/datatest"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 )
@@ -27,5 +30,58 @@ func TestZonesAndWarningsOfTimes(t *testing.T) {
 		if got := fmt.Sprintf("%.0f %v %v", at, skipped.Warnings, err); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}
+	}
+}
+
+// timeSchema returns a schema with the time column "at", further columns, and the label "y".
+func timeSchema(at schemas.Column, further ...schemas.Column) *schemas.Schema {
+	at.Name, at.Kind = "at", schemas.Time
+	s := &schemas.Schema{Label: "y", Columns: slices.Concat([]schemas.Column{at}, further,
+		[]schemas.Column{{Name: "y", Kind: schemas.Boolean}})}
+	s.Complete()
+	return s
+}
+
+func TestSerialDatesAreDates(t *testing.T) {
+	hour := schemas.Column{Name: "hour", Part: schemas.PartHour, Of: "at"}
+	for _, s := range []*schemas.Schema{timeSchema(schemas.Column{}),
+		timeSchema(schemas.Column{Zone: "Asia/Shanghai"}, hour)} {
+		for serial, date := range map[any]string{
+			"46113": "2026-04-01", "46113,125": "2026-04-01 03:00", 46113.125: "2026-04-01 03:00",
+			"46113.08333": "2026-04-01 02:00", "46113.00000579": "2026-04-01 00:00:00.5",
+		} {
+			rows, _, err := datatest.ReadAll(s, fmt.Sprintf("at,y\n\"%v\",0\n%s,0\n", serial, date))
+			if err != nil || !slices.Equal(rows[0], rows[1]) {
+				t.Fatalf("%v in a file: %v, %v", serial, rows, err)
+			}
+			asked, err := s.RowsFromInputs(1, maps.All(map[string][]any{"at": {serial}}))
+			if err != nil || !slices.Equal(asked[0], rows[1]) {
+				t.Errorf("%v in a request: %v, %v; want %v", serial, asked, err, rows[1])
+			}
+		}
+	}
+}
+
+func TestCounterHasNoSerialDates(t *testing.T) {
+	const file = "at,y\n19999,0\n20000,0\n"
+	rows, _, err := datatest.ReadAll(timeSchema(schemas.Column{Counter: true}), file)
+	if err != nil || rows[1][0] != 20000 {
+		t.Errorf("%v, %v", rows, err)
+	}
+	_, _, err = datatest.ReadAll(timeSchema(schemas.Column{}), file)
+	if err == nil || !strings.Contains(err.Error(), "set counter: true") {
+		t.Errorf("without the key: %v", err)
+	}
+}
+
+// Noon is stored as 43200, which must not come back as a serial date.
+func TestTimeOfDaySurvivesPlain(t *testing.T) {
+	s := timeSchema(schemas.Column{})
+	var plain strings.Builder
+	_, _, err := readers.FormatCSV.Plain(strings.NewReader("at,y\n12:00,0\n01:00,0\n"), "f", s,
+		readers.CSV{}, &plain)
+	rows, _, again := datatest.ReadAll(s, plain.String())
+	if err != nil || again != nil || rows[0][0] != 43200 {
+		t.Errorf("%v, %v, %v", rows, err, again)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // This file converts the cell of a derived column to its value. Files, feedback and prediction
@@ -156,9 +157,8 @@ func Elapsed(s *Schema, c *Column, start float64, v any) (any, error) {
 	switch number := isNumber(text, &end); {
 	case IsEmptyCell(c, text):
 		return nil, nil
-	case c.Duration == "days" && dayNumber(text):
-		return nil, fmt.Errorf("%s looks like a spreadsheet's serial date; write dates in the format "+
-			"2026-03-14", Quoted(text))
+	case c.endsOnSerialDate(text, clock.unixSeconds(start)):
+		end, err = clock.parseTime(text)
 	case number && end >= minDateNumber:
 		end = clock.unixSeconds(end)
 	case number:
@@ -178,6 +178,20 @@ func Elapsed(s *Schema, c *Column, start float64, v any) (any, error) {
 			"date", Quoted(text), c.Since)
 	}
 	return (end - clock.unixSeconds(start)) / DurationUnit(c.Duration).Seconds(), nil
+}
+
+// endsOnSerialDate reports whether a cell of a column with Since is a serial date, and not the
+// elapsed time itself. In a unit below days, it must be out of range as a number, and lie within a
+// year of the row's time. `start` is that time in Unix seconds.
+func (c *Column) endsOnSerialDate(text string, start float64) bool {
+	date, ok := SerialDate(text)
+	if !ok || c.Duration == "days" {
+		return ok
+	}
+	const year = 366 * 24 * 60 * 60
+	end, _ := ReadTime(date, time.UTC) // cannot fail: SerialDate wrote the date
+	return float64(digitsValue(text[:len("46113")])) > c.Max &&
+		math.Abs(float64(end.Unix())-start) < year
 }
 
 // unixSeconds converts a value of a time column, which may be in any unit that TimeOf detects. It

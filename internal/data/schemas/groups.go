@@ -3,6 +3,7 @@ package schemas
 import (
 	"cmp"
 	"strconv"
+	"time"
 
 	"choir.example/internal/data/imagefile"
 )
@@ -61,7 +62,9 @@ func (c *Column) text(values []float64) string {
 		return c.Categories[int(x)-1]
 	case c.isCondition():
 		return c.conditionText(x == 1)
-	case c.Since != "" && (x >= minDateNumber || x >= minSerialDate && c.Duration == "days"):
+	case c.Kind == Time && !c.Counter && isSerialDate(x): // a time of day, on 1 January 1970
+		return time.UnixMicro(int64(x * 1e6)).UTC().Format(time.RFC3339Nano)
+	case c.Since != "" && x >= minSerialDate:
 		return strconv.FormatFloat(x, 'f', -1, 64) + " " + c.Duration // a bare number would be a date
 	case c.Kind == Boolean && x == 1:
 		return "TRUE"

@@ -139,7 +139,8 @@ func (s *Schema) ReadInputs(
 		}
 		zones := Zones{Hours: s.Columns[i].Zone}
 		for k := 0; s.Columns[i].Kind == Time && k < min(n, column.Len()); k++ {
-			if err := s.setParts(rows[k], places, column.text(k), zones); err != nil {
+			text := DateText(&s.Columns[i], strings.TrimSpace(column.text(k)))
+			if err := s.setParts(rows[k], places, text, zones); err != nil {
 				return nil, fmt.Errorf("row %d: %w", k+1, err)
 			}
 		}

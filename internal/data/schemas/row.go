@@ -276,6 +276,10 @@ func (c *Column) fromNumber(x float64) (float64, error) {
 	switch c.Kind {
 	case Numeric, ID:
 		return c.number(x)
+	case Time:
+		if isSerialDate(x) {
+			return c.parseTime(strconv.FormatFloat(x, 'f', -1, 64))
+		}
 	case Text, Sequence, Image:
 		return 0, fmt.Errorf("a number is not valid for a column of kind %s", c.Kind)
 	}

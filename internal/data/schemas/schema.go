@@ -119,6 +119,9 @@ type Column struct {
 	// Zone is the time zone of a time column, as a name or an offset such as +08:00. The hour,
 	// weekday and month are derived in this zone.
 	Zone string `json:"zone,omitempty"`
+	// Counter marks a time column whose numbers only order the rows, such as order numbers. Without
+	// it, a number from 20,000 to 80,000 is a spreadsheet's serial date.
+	Counter bool `json:"counter,omitempty"`
 	// Keep makes a text column store the original text, so that an external trainer or a text
 	// encoder can use it later. It makes an entity column store its ids beside their hashes.
 	Keep bool `json:"keep,omitempty"`
@@ -424,6 +427,7 @@ func (c *Column) checkFields() error {
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
 		{c.Zone != "", "zone", []Kind{Time}},
+		{c.Counter, "counter", []Kind{Time}},
 		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
 		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
 		{c.Remarks, "remarks", []Kind{Numeric, Time}},

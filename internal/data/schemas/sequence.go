@@ -44,7 +44,7 @@ func (s *Schema) checkSequences() error {
 	if times > 1 {
 		return setting.Errorf("columns", ": found %d time columns; expected at most one", times)
 	}
-	return nil
+	return s.checkCounter()
 }
 
 func (s *Schema) checkSequence(c *Column) error {

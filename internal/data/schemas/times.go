@@ -39,9 +39,10 @@ func isYearFirst(text string) bool {
 	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-'
 }
 
-// parseTime returns a numeric time unchanged, and converts a date and time to Unix seconds. A time
-// without a zone is interpreted in the column's zone, or in UTC if the column has none.
+// parseTime converts a date and time, or a serial date, to Unix seconds. It returns any other number
+// unchanged. A time without a zone is in the column's zone, or in UTC if the column has none.
 func (c *Column) parseTime(text string) (float64, error) {
+	text = DateText(c, text)
 	var x float64
 	if isNumber(text, &x) && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		return x, nil

@@ -64,10 +64,6 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 			continue
 		}
 		if t.IsZero() {
-			if dayNumber(text) {
-				return fmt.Errorf("column %s: %s looks like a spreadsheet's serial date, but would be read "+
-					"as seconds since 1970; write dates in the format 2026-03-14", c.Of, Quoted(text))
-			}
 			t = zones.wallTime(text)
 		}
 		if c.Part != PartHour && ClockOnly(text) {
@@ -84,15 +80,6 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 	}
 	return nil
 }
-
-// dayNumber reports whether text could be a spreadsheet serial date (days since 1900) between 1954
-// and 2119. If such a number were mistaken for Unix seconds, it would be read as 1 January 1970.
-func dayNumber(text string) bool {
-	var x float64
-	return isNumber(text, &x) && x >= minSerialDate && x < 80_000
-}
-
-const minSerialDate = 20_000
 
 // PartAt returns the value that a column with Column.Part has at a time.
 func PartAt(c *Column, t time.Time) float64 { return c.partOf(t) }

@@ -49,6 +49,9 @@ func Describe(m *model.Model) Model {
 // different spellings of a category as one value, so does the copy (see FoldsAllCategories). No
 // categories or other data are copied from the table.
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
+	if schemas.HasCounter(table) && !schemas.HasParts(release) {
+		release = schemas.WithCounter(release)
+	}
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
 	s.FoldWidth = table.FoldWidth

@@ -8,13 +8,14 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// A node must parse a prediction request in the same way as an imported row. Two settings of the
+// A node must parse a prediction request in the same way as an imported row. Three settings of the
 // node's table therefore override those of the release:
 //
 //   - The hour of a timestamp is computed in the table's time zone. If the table has no time zone,
 //     the hour is used as written.
 //   - If the table's schema has the setting `grow: true`, categories are matched regardless of case
 //     and whitespace.
+//   - If the table's times are a counter, no number is a serial date.
 
 // inputFormat holds the settings with which a table parses times and categories, so that prediction
 // requests can be parsed in the same way. A nil inputFormat keeps the settings of the model's
@@ -23,6 +24,7 @@ type inputFormat struct {
 	name            string
 	foldsCategories bool // whether categories are matched ignoring case and spaces
 	foldsWidth      bool // see Schema.FoldWidth
+	counter         bool // see Column.Counter
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
@@ -31,13 +33,16 @@ type inputFormat struct {
 // apply returns a version of the schema s that parses times and matches categories as the node's
 // table does.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
-	if z == nil || s.Zone() == z.name && !z.foldsCategories {
+	if z == nil || s.Zone() == z.name && !z.foldsCategories && !z.counter {
 		return s
 	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if z.from != s {
 		to := *s.WithZone(z.name)
+		if z.counter && !schemas.HasParts(s) {
+			to = *schemas.WithCounter(&to)
+		}
 		to.Grow, to.FoldWidth = z.foldsCategories, z.foldsWidth
 		z.from, z.to = s, &to
 	}
@@ -60,9 +65,11 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	name, folds := table.Schema().Zone(), scoring.FoldsAllCategories(table.Schema())
 	in.format = m.format.Load()
 	width := table.Schema().FoldWidth
+	counter := schemas.HasCounter(table.InputSchema())
 	if z := in.format; z == nil || z.name != name || z.foldsCategories != folds ||
-		z.foldsWidth != width {
-		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width}
+		z.foldsWidth != width || z.counter != counter {
+		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width,
+			counter: counter}
 		m.format.Store(in.format)
 	}
 	return in

@@ -34,7 +34,7 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	table, err := s.deps.table(m.model.Schema)
 	if table != nil && table.Schema() != nil {
 		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema,
-			table.Schema()), new(dialects.Dialect)
+			table.InputSchema()), new(dialects.Dialect)
 		*about.Dialect, err = table.Dialect()
 		if own := table.Schema(); schemas.CanLogPredictions(own) {
 			about.Logs, about.Identifiers = own.LogPredictions, scoring.IdentifierColumns(own)

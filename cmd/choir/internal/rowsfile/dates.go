@@ -36,7 +36,8 @@ func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) {
 			continue
 		}
 		s := withTimeColumn(*d.Schema, name)
-		skipped, err := checkDates(d, from.File, s)
+		// As a counter, so that ids are not taken for serial dates.
+		skipped, err := checkDates(d, from.File, schemas.WithCounter(s))
 		if err != nil || skipped.Rows == d.Skipped.Rows {
 			continue
 		}

@@ -70,6 +70,8 @@ type Config struct {
 	keepWaiting, keepPending bool
 	// streamBaskets is set by StreamBaskets.
 	streamBaskets bool
+	// storedTime is set by WithStoredTime.
+	storedTime float64
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
 	// a batch, the column that identifies a row's owner may be absent from every event. In an event
 	// log, a row of a batch may lack its time, and is invalid without a visitor or an action.
@@ -162,5 +164,12 @@ func KeepWaiting(c Config) Config {
 // then arrive in file order, and are not held in memory.
 func StreamBaskets(c Config) Config {
 	c.streamBaskets = true
+	return c
+}
+
+// WithStoredTime returns options for a table that holds the given value in its time column. If that
+// is a count, so are the file's times. 0 means that the table holds no time.
+func WithStoredTime(c Config, stored float64) Config {
+	c.storedTime = stored
 	return c
 }

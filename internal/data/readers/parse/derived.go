@@ -41,6 +41,9 @@ func (f *fieldParser) parseEnd(
 		return f.parse(s, end.column, "", into)
 	}
 	date, _ := f.times.reorder(end.text)
+	if f.times.numbers.rowIsSerial || s.Columns[end.column].Duration == "days" {
+		date, _ = schemas.SerialDate(date) // before the file's zone is applied
+	}
 	v, err := schemas.Elapsed(s, &s.Columns[end.column], start, f.times.inZone(date))
 	if err != nil {
 		return err

@@ -60,6 +60,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	f.openCounts = make([][2]int, len(s.Columns))
 	f.times.chooseZones(config, s, "")
 	f.times.order, f.times.given = config.Dates, config.Dates != ""
+	f.times.numbers.counts = schemas.IsCount(config.storedTime)
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}
@@ -75,6 +76,10 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 // parse parses a field's text as a value of column k, and writes the result to `into`.
 func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float64) error {
 	c := &s.Columns[k]
+	if c.Kind == schemas.Time && f.times.numbers.counts && !c.Counter {
+		c = new(*c)
+		c.Counter = true
+	}
 	text = strings.TrimSpace(text)
 	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) ||
 		c.Search && schemas.IsMissingWord(text) {
@@ -213,7 +218,7 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 			return f.numbers[k].plain(text)
 		}
 	case c.Kind == schemas.Time:
-		return f.times.inZone(f.times.yearFirst(text)), nil
+		return f.times.inZone(f.times.yearFirst(f.times.numbers.date(c, text))), nil
 	case c.Kind == schemas.Boolean && f.yes != "" && c.Name == s.Label:
 		return f.parseLabel(schemas.Composed(text))
 	case c.Kind == schemas.Boolean && f.labels.yes != "" && c.Name == s.Label:

@@ -125,7 +125,7 @@ func (f *rowReader) readAll(
 			return f.skipped, err
 		}
 	}
-	if err := f.finishDialect(); err != nil {
+	if err := cmp.Or(f.finishDialect(), f.checkTimeNumbers()); err != nil {
 		return f.skipped, err
 	}
 	if err := f.badRows.Check(&f.skipped); err != nil {
@@ -373,7 +373,10 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	if math.IsNaN(row[f.places[k]]) {
 		text = ""
 	}
-	text = f.fields.times.yearFirst(strings.TrimSpace(text))
+	text = strings.TrimSpace(text)
+	numbers := &f.fields.times.numbers
+	numbers.observe(&f.schema.Columns[k], text, row[f.places[k]])
+	text = f.fields.times.yearFirst(numbers.date(&f.schema.Columns[k], text))
 	if zoneless := f.fields.config.Zoneless; zoneless != nil {
 		*zoneless = (f.fields.config.Zone == "" || f.fields.times.earlierZone != "") &&
 			schemas.Zoneless(text)

@@ -28,6 +28,8 @@ type timeParser struct {
 	conflict     error
 	swaps        validate.DateSwap
 
+	numbers timeNumbers
+
 	zones schemas.Zones
 	parts bool // true if the schema derives features such as the hour from the time
 	// `noted` is true if the file's metadata specifies the same time zone as the table

@@ -33,6 +33,7 @@ type Importer struct {
 	served       func() []*schemas.Schema
 	hashed       hashedCounts
 	batchHistory batchHistory
+	timeSample   atomic.Pointer[timeSample]
 	// lastGrowth holds the previous batch's indexes of categories, for the next batch to take.
 	lastGrowth atomic.Pointer[growth.Growth]
 }

@@ -183,6 +183,14 @@ func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 
 // blockTimes returns the timestamps of a block's visible rows.
 func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
+	for _, x := range storedTimes(sn, b) {
+		all = append(all, schemas.StoredTime(x))
+	}
+	return all
+}
+
+// storedTimes returns the values of the time column in a block's visible rows.
+func storedTimes(sn *engine.Snapshot, b *engine.Block) (all []float64) {
 	schema := sn.State().Schema
 	if schema == nil {
 		return nil
@@ -198,7 +206,7 @@ func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
 	at := sn.State().Shape.Columns[schema.Columns[k].Name][0]
 	for i := range rows.Len() {
 		if x := rows.Row(i)[at]; rows.Meta[i].Hidden == 0 && !math.IsNaN(x) {
-			all = append(all, schemas.StoredTime(x))
+			all = append(all, x)
 		}
 	}
 	return all

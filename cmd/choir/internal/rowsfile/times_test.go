@@ -1,0 +1,33 @@
+package rowsfile
+
+import (
+	"fmt"
+	"testing"
+)
+
+// withCells returns a file with the given columns, an amount and a label.
+func withCells(header string, cells func(i int) string) []string {
+	return all(rows(header+",amount,returned", 200, func(i int) string {
+		return fmt.Sprintf("%s,%d,%s", cells(i), i*37%101, cycle("yes no no")(i))
+	}))
+}
+
+func TestDraftReadsSerialDates(t *testing.T) {
+	serial := func(i int) string { return fmt.Sprint(46082 + float64(i)/8) }
+	some := func(i int) string { return []string{serial(i), "2026-03-02 10:00"}[i%2] }
+	log := func(first int) []string {
+		return all(rows("ts,session_id,event_type,sku", 300, func(i int) string {
+			return fmt.Sprintf("%d,s%d,view,p%d", first+i, i/5, i%19)
+		}))
+	}
+	checkDrafts(t, map[string]draftCase{
+		"by name": {files: withCells("ordered_at", serial),
+			want: all("ordered_at, kind: time", "part: hour")},
+		"some cells": {files: withCells("ordered_at", some), want: all("ordered_at, kind: time")},
+		"by flag": {files: withCells("x", serial), flags: DraftFlags{Time: "x"},
+			want: all("x, kind: time")},
+		"an amount": {files: withCells("salary", serial), not: all("kind: time")},
+		"a log":     {files: log(46082), want: all("ts, kind: time"), not: all("counter")},
+		"a counter": {files: log(19900), want: all("ts, kind: time.*counter: true")},
+	})
+}
