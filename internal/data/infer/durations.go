@@ -13,19 +13,30 @@ var durationNames = regexp.MustCompile(
 	`(?i)duration|took|taken|elapsed|wait|delay|interval|spent|` +
 		`(lead|handling|response|resolution|processing|transit).?time|time.?to|dauer|时长|耗时|用时`)
 
+// shortDuration matches a duration such as 32:44, which may start with hours or with minutes.
+var shortDuration = regexp.MustCompile(`^\d+:[0-5]\d$`)
+
 // durationRange tracks whether all values of a column are durations such as 26:48:40.
 type durationRange struct {
 	rejected  bool
 	low, high float64 // in seconds; the range includes 0
 	negative  int     // number of negative values
+	// short is true if a value has the form of shortDuration, and other if one is no duration at all.
+	short, other bool
 }
 
 func (r *durationRange) add(text string) {
-	if r.rejected || schemas.IsMissingWord(text) {
+	if r.other || schemas.IsMissingWord(text) {
 		return
 	}
 	d, ok := schemas.ParseDuration(text)
-	r.rejected, r.low, r.high = !ok, min(r.low, d.Seconds()), max(r.high, d.Seconds())
+	if !ok {
+		r.rejected = true
+		r.short = shortDuration.MatchString(text)
+		r.other = !r.short
+		return
+	}
+	r.low, r.high = min(r.low, d.Seconds()), max(r.high, d.Seconds())
 	if d < 0 {
 		r.negative++
 	}
@@ -37,9 +48,22 @@ func (p *profile) isDurations() bool {
 	if p.kind != "" {
 		return p.kind == duration && !p.durations.rejected
 	}
-	return !p.durations.rejected && p.values > p.nullWords &&
-		(!p.fits(schemas.Time) || p.header.Measure || durationNames.MatchString(p.name))
+	return !p.durations.rejected && p.values > p.nullWords && p.isNoTimeOfDay()
 }
+
+func (p *profile) isNoTimeOfDay() bool {
+	return !p.fits(schemas.Time) || p.header.Measure || durationNames.MatchString(p.name)
+}
+
+// isShortDurations reports whether the column holds durations whose unit is not known. A few
+// distinct values, such as the ratios 16:10 and 32:10, are categories instead.
+func (p *profile) isShortDurations() bool {
+	return p.kind == "" && p.durations.short && p.isNoTimeOfDay() &&
+		(p.fits(schemas.Time) || !p.hasFewValues())
+}
+
+const shortDurationReason = "a duration such as 32:44 may start with hours or with minutes; " +
+	"export it as 32:44:00, or as a number"
 
 // asDuration makes a column of durations numeric.
 func (p *profile) asDuration() {

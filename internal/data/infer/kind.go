@@ -52,6 +52,8 @@ func (p *profile) inferKind(rows int) {
 		p.ignorePersonal("dates of birth")
 	case p.isDurations():
 		p.asDuration()
+	case p.isShortDurations():
+		p.ignored = shortDurationReason
 	case p.fits(schemas.Time), p.isTimestamp():
 		p.column.Kind = schemas.Time
 	case p.fits(schemas.Numeric):

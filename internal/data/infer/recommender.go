@@ -144,7 +144,7 @@ func (d *drafter) orderColumn(item *profile) *profile {
 		return p
 	}
 	number := func(p *profile) bool {
-		return p != item && p.fits(schemas.Numeric) && p.bare &&
+		return p != item && p.fits(schemas.Numeric) && p.bare && !durationNames.MatchString(p.name) &&
 			(p.column.Kind == schemas.Numeric || p.column.Kind == schemas.ID)
 	}
 	return cmp.Or(d.lastColumn(func(p *profile) bool { return number(p) && p.header.Time }),

@@ -31,3 +31,19 @@ func TestDraftReadsSerialDates(t *testing.T) {
 		"a counter": {files: log(19900), want: all("ts, kind: time.*counter: true")},
 	})
 }
+
+func TestADurationIsNeverTheTimeColumn(t *testing.T) {
+	minutes := func(each int, seconds string) func(int) string {
+		return func(i int) string { return fmt.Sprintf("%d:%02d%s", i*each/60, i*each%60, seconds) }
+	}
+	const unit = "may start with hours or with minutes"
+	checkDrafts(t, map[string]draftCase{
+		"by name":  {files: withCells("took", minutes(3, "")), want: all(unit), not: all("kind: time")},
+		"by value": {files: withCells("x", minutes(13, "")), want: all(unit), not: all("kind: time")},
+		"with seconds": {files: withCells("x", minutes(13, ":00")), want: all("x, .*duration: hours"),
+			not: all("kind: time")},
+		"a time of day": {files: withCells("x", minutes(3, "")), want: all("x, kind: time")},
+		"in a log": {flags: DraftFlags{Session: "a"}, refusal: "no time column",
+			files: all(eventLog("time_spent,a,sku", "3|17|8|40 session item"))},
+	})
+}

@@ -97,6 +97,11 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	if err != nil {
 		return grid.Cell{Text: stored}
 	}
+	// A format without a date shows 32:44 as 8:44. Only a value of many years is a date all the same.
+	const year1954 = 20_000
+	if f.time && !f.date && x >= 1 && x < year1954 {
+		return grid.Cell{Text: clockOf(x)}
+	}
 	const year10000 = 2958466
 	if f.time && x >= 0 && x < year10000 {
 		return grid.Cell{Text: f.timeOf(x, from1904)}
@@ -152,6 +157,12 @@ func precisionOf(stored string, x float64) (lostAt, shows grid.Precision) {
 func significant(number string) string {
 	number, _, _ = strings.Cut(strings.ToLower(number), "e")
 	return strings.Trim(strings.Replace(number, ".", "", 1), "+-0")
+}
+
+// clockOf formats a number of days as a duration such as 32:44:00.
+func clockOf(days float64) string {
+	d := time.Duration(math.Round(days*86_400_000)) * time.Millisecond
+	return strconv.Itoa(int(d/time.Hour)) + time.Time{}.Add(d).Format(":04:05.999")
 }
 
 // timeOf formats an Excel serial date (a number of days) as a date, a time of day, or both, without
