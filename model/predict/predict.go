@@ -72,6 +72,9 @@ func Load(file []byte) (*Release, error) {
 		if c.Name != m.Schema.Label {
 			r.Inputs = append(r.Inputs, c.Name)
 		}
+		if c.Name != m.Schema.Label && c.TimeOfDay != "" {
+			r.Inputs = append(r.Inputs, c.TimeOfDay)
+		}
 	}
 	return r, nil
 }

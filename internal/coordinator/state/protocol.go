@@ -396,7 +396,8 @@ func algorithmNeeds(settings []byte) uint32 {
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each key
 // that needs a version above protocol.Floor, with Feature.NeededIf.
 func SchemaNeeds(schema []byte) uint32 {
-	return protocol.TimeColumns.NeededIf(bytes.Contains(schema, []byte(`"counter":`)))
+	return protocol.TimeColumns.NeededIf(bytes.Contains(schema, []byte(`"counter":`)) ||
+		bytes.Contains(schema, []byte(`"timeOfDay":`)))
 }
 
 func fieldsNeed(m protoreflect.Message) uint32 {

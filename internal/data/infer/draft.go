@@ -242,6 +242,7 @@ func (d *drafter) draft() (*Draft, error) {
 		return nil, err
 	}
 	d.markInherited(out)
+	d.markTimesOfDay(out)
 	d.setZone(out)
 	out.Schema.Complete()
 	foldWidth(out.Schema)
@@ -459,6 +460,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 	// Skip unnamed columns.
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(p *profile) bool { return p.name == "" })
+	d.findTimesOfDayIn(t, columns)
 	return d.readRows(func() (int, schemas.Row, error) {
 		line, fields, err := t.Next()
 		if errors.Is(err, io.EOF) {
@@ -468,6 +470,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			return line, nil, err
 		}
 		d.line = line
+		d.joinFields(fields, columns)
 		d.inherits.fill(func(name string) (any, bool) {
 			at := d.byName[name]
 			return fields[at], columns[at].isEmpty(fields[at])

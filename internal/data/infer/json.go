@@ -48,6 +48,7 @@ func (d *drafter) object(text []byte) error {
 	if err != nil {
 		return err
 	}
+	d.joinMembers(names, values)
 	d.inherits.fill(func(name string) (any, bool) {
 		var p *profile
 		if at, known := d.byName[name]; known {

@@ -21,6 +21,7 @@ type profile struct {
 	name         string
 	header       coltype.Header
 	zone         string // the time zone that the file declares for this column
+	timeOfDay    string // the column whose cells are joined to this column's dates
 	offsets      offsets
 	probe        *parse.Probe
 	unit         string // unit (such as €) in the first file, if the profile combines several files

@@ -85,3 +85,45 @@ func TestTimeOfDaySurvivesPlain(t *testing.T) {
 		t.Errorf("%v, %v, %v", rows, err, again)
 	}
 }
+
+func TestDateAndTimeOfDayJoin(t *testing.T) {
+	s := timeSchema(schemas.Column{TimeOfDay: "clock"},
+		schemas.Column{Name: "hour", Part: schemas.PartHour, Of: "at"})
+	want, _, _ := datatest.ReadAll(s, "at,y\n2026-04-21 15:00,0\n")
+	for _, c := range [][2]string{
+		{"2026-04-21", "15:00"}, {"21.04.2026", "15:00:00"}, {"April 21 2026", "3:00 PM"},
+		{"20260421", "15:00"}, {"46133", "0.625"}, {"2026-04-21 00:00:00", "15:00"},
+		{"2026-04-21T00:00:00Z", "15:00"}, {"2026-04-21 15:00", ""}, {"2026-04-21 15:00", "15:00"},
+	} {
+		for _, file := range []string{fmt.Sprintf("Clock,y,at\n%s,0,%s\n", c[1], c[0]),
+			fmt.Sprintf(`{"at":%q,"clock":%q,"y":false}`, c[0], c[1])} {
+			rows, err := datatest.RowsOf(strings.NewReader(file), s, readers.CSV{})
+			if err != nil || !slices.Equal(rows[0], want[0]) {
+				t.Errorf("%s: %v, %v; want %v", file, rows, err, want)
+			}
+			_, err = readers.Format("").ReadForScoring(strings.NewReader(file), "f", s, readers.CSV{},
+				&readers.Scoring{}, func(_ int, row schemas.Row) error {
+					rows = []schemas.Row{row}
+					return nil
+				})
+			if err != nil || !slices.Equal(rows[0][:2], want[0][:2]) {
+				t.Errorf("scoring %s: %v, %v; want %v", file, rows, err, want)
+			}
+		}
+	}
+	asked, err := s.RowsFromInputs(1,
+		maps.All(map[string][]any{"at": {"2026-04-21"}, "clock": {"15:00"}}))
+	if err != nil || !slices.Equal(asked[0], want[0]) {
+		t.Errorf("in a request: %v, %v; want %v", asked, err, want)
+	}
+	for file, want := range map[string]string{
+		"at,y\n2026-04-21,0\n":             `column "clock" is missing`,
+		`{"at":"2026-04-21","y":false}`:    `column "clock" is missing`,
+		"at,clock,y\n2026-04-21,32:44,0\n": "nor a time",
+	} {
+		_, err := datatest.RowsOf(strings.NewReader(file), s, readers.CSV{})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", file, err, want)
+		}
+	}
+}

@@ -24,6 +24,7 @@ func (s *Schema) Complete() {
 		composeAll(c.Categories)
 		composeAll(c.Aliases)
 		c.Since = Composed(c.Since)
+		c.TimeOfDay = Composed(c.TimeOfDay)
 		composeAll(c.OneOf)
 		composeAll(c.NoneOf)
 		composeAll(c.Pending)
@@ -31,6 +32,7 @@ func (s *Schema) Complete() {
 		c.complete()
 		c.Required = c.Required || c.Kind == Text && c.Name == s.Label
 	}
+	s.ignoreTimesOfDay()
 	s.completeHistory()
 	s.completeImage()
 }

@@ -42,7 +42,8 @@ func (c *Column) completeDerived() {
 
 func (s *Schema) checkDerived() error {
 	for i := range s.Columns {
-		err := cmp.Or(s.checkDerivedColumn(&s.Columns[i]), s.checkPending(&s.Columns[i]))
+		err := cmp.Or(s.checkDerivedColumn(&s.Columns[i]), s.checkPending(&s.Columns[i]),
+			s.checkTimeOfDay(&s.Columns[i]))
 		if err != nil {
 			return columnError(i, fmt.Errorf("column %s: %w", s.Columns[i].Name, err))
 		}

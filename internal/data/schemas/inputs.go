@@ -99,7 +99,7 @@ func (s *Schema) ReadInputs(
 	rows, given := into.make(n, places[len(s.Columns)]), make([]bool, len(s.Columns))
 	image, byName := s.ImageInput(), s.indexIfWide()
 	var ends []endInput
-	for name, column := range inputs {
+	for name, column := range s.withJoinedTimes(inputs) {
 		if name != "" && name == image {
 			if err := s.readImages(column, rows, given); err != nil {
 				return nil, err

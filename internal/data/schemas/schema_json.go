@@ -14,7 +14,7 @@ var schemaKeys = []string{
 	"name", "columns", "label", "unit", "ignore", "image", "grow", "foldWidth", "noCustomers",
 	"kind", "min", "max", "categories", "longTail", "required",
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
-	"counter",
+	"counter", "timeOfDay",
 	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",
 	"oneOf", "filled", "duration", "since", "group", "inherit", "labelDelay",
 	"baskets", "quantity", "cancelled", "shareable", "testSplit", "splitBy",

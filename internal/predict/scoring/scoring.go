@@ -4,6 +4,7 @@
 package scoring
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -69,6 +70,7 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 		s.Columns[k].Aliases = slices.DeleteFunc(slices.Clone(c.Aliases),
 			func(alias string) bool { return named(alias) >= 0 })
 		aliases = append(aliases, c.Aliases...)
+		s.Columns[k].TimeOfDay = cmp.Or(c.TimeOfDay, s.Columns[k].TimeOfDay)
 	}
 	for _, name := range others {
 		if named(name) < 0 && !slices.Contains(aliases, name) && !slices.Contains(s.Ignore, name) {

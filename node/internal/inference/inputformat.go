@@ -81,7 +81,7 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	ignored := func(t Tensor) bool {
 		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&
-			!hasColumn(release, t.Name)
+			!hasColumn(release, t.Name) && !slices.Contains(schemas.TimesOfDay(release), t.Name)
 	}
 	if !slices.ContainsFunc(in.tensors, ignored) {
 		return in
@@ -97,7 +97,7 @@ func (s *Server) ignored(m *release) []string {
 	if table, _ := s.deps.table(schema); table != nil && table.Schema() != nil {
 		names = append(names, table.Schema().Ignore...)
 	}
-	further := s.extraInputs(m)
+	further := slices.Concat(s.extraInputs(m), schemas.TimesOfDay(schema))
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return slices.Contains(further, name) || name != schema.Label && hasColumn(schema, name)
 	})

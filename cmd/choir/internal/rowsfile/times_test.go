@@ -2,6 +2,7 @@ package rowsfile
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -45,5 +46,29 @@ func TestADurationIsNeverTheTimeColumn(t *testing.T) {
 		"a time of day": {files: withCells("x", minutes(3, "")), want: all("x, kind: time")},
 		"in a log": {flags: DraftFlags{Session: "a"}, refusal: "no time column",
 			files: all(eventLog("time_spent,a,sku", "3|17|8|40 session item"))},
+	})
+}
+
+func TestDraftJoinsDateAndTime(t *testing.T) {
+	split := func(i int) string { return fmt.Sprintf("2026-03-%02d,%02d:15:00", 1+i/24, i%24) }
+	twice := func(i int) string { return split(i) + "," + split(i+30) }
+	whole := func(i int) string { return strings.Replace(split(i), ",", " ", 1) }
+	var objects string
+	for i := range 200 {
+		date, clock, _ := strings.Cut(split(i), ",")
+		objects += fmt.Sprintf(`{"date":%q,"time":%q,"returned":%v}`+"\n", date, clock, i%3 == 0)
+	}
+	checkDrafts(t, map[string]draftCase{
+		"plain names": {files: withCells("Date,Time", split),
+			want: all("Date, kind: time, .*timeOfDay: Time", "name: Date_hour")},
+		"JSON": {files: all(objects), want: all("timeOfDay: time")},
+		"two pairs": {files: withCells("order_date,order_time,ship_date,ship_time", twice),
+			want: all("order_date, .*timeOfDay: order_time", "ship_date, .*timeOfDay: ship_time")},
+		"other subjects": {files: withCells("signup_date,call_time", split), not: all("timeOfDay")},
+		"a duration":     {files: withCells("date,time_taken", split), not: all("timeOfDay")},
+		"ignored": {files: withCells("Date,Time", split), flags: DraftFlags{Ignore: all("Time")},
+			not: all("timeOfDay")},
+		"one shop of two": {files: append(withCells("Date", whole), withCells("Date,Time", split)...),
+			jointOnly: true, want: all("timeOfDay: Time")},
 	})
 }

@@ -42,6 +42,8 @@ type tableReader struct {
 
 	texts []string // the fields of the current line; nil if it cannot be split
 
+	joins []timeJoin
+
 	filterField int // index of the field that Config.Filter tests
 
 	groupField      int   // index of the field with the row's group; set only if columns inherit
@@ -87,6 +89,7 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 		t.Close()
 		return nil, err
 	}
+	f.joins = findTimeJoins(s, t.Header)
 	f.skipUnread()
 	f.findDurations()
 	f.sniff()

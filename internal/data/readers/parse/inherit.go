@@ -249,7 +249,7 @@ func (f *tableReader) findInherited() error {
 // nextLine is like Table.Next, but fills the inherited cells. It returns the fields together with
 // the error if only inheritance failed.
 func (f *tableReader) nextLine() (line int, texts []string, err error) {
-	line, texts, err = f.table.Next()
+	line, texts, err = f.nextJoined()
 	if f.identifiers != nil && err == nil {
 		f.identifiers.readFields(texts)
 	}
@@ -278,6 +278,9 @@ func (f *LineReader) nextLine() ([]byte, error) {
 	text, err := f.NextRecord()
 	if sc := f.fields.config.scoring; sc != nil && err == nil {
 		sc.Cells = append(sc.Cells[:0], string(text))
+	}
+	if err == nil {
+		text, err = f.joinTimes(text)
 	}
 	if f.identifiers != nil && err == nil {
 		f.identifiers.readObject(text)

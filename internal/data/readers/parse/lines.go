@@ -27,6 +27,7 @@ type LineReader struct {
 	given    []bool       // for each column, whether the current JSON object contains it
 	objects  int          // number of objects read so far
 
+	hasJoins bool           // whether a column sets TimeOfDay
 	image    string         // the JSON key that holds a row's whole image, if the schema has one
 	columnOf map[string]int // column indexes by name, and by the aliases seen so far
 }
@@ -39,6 +40,7 @@ func (p Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineRea
 	f := &LineReader{rowReader: newRowReader(name, s, p), r: text, limit: rowLimit(s),
 		array: openArray(text), image: s.ImageInput(), columnOf: make(map[string]int, len(s.Columns))}
 	f.source = f
+	f.hasJoins = schemas.TimesOfDay(s) != nil
 	f.checker.Line = &f.Line
 	f.identifiers = newIdentifierReader(&f.fields, nil)
 	for k := range s.Columns {

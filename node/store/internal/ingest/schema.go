@@ -112,6 +112,9 @@ func (im *Importer) successor(
 	if err != nil {
 		return nil, err
 	}
+	if given, err = keepTimes(held, given); err != nil {
+		return nil, err
+	}
 	schema, older := given, held
 	if held.Grow || given.Grow || record != nil {
 		schema, older = given.Join(held)
@@ -126,6 +129,28 @@ func (im *Importer) successor(
 	schema.LabelDelay = cmp.Or(given.LabelDelay, held.LabelDelay)
 	schema.SplitBy = cmp.Or(given.SplitBy, held.SplitBy)
 	return schema.WithZone(cmp.Or(given.Zone(), held.Zone())), nil
+}
+
+// keepTimes returns the given schema with the table's settings for reading times, so that a later
+// file repeats the stored rows with the same times.
+func keepTimes(held, given *schemas.Schema) (*schemas.Schema, error) {
+	next := *given
+	next.Columns = slices.Clone(given.Columns)
+	for i := range next.Columns {
+		c := &next.Columns[i]
+		k := schemas.ColumnIndex(held, c.Name)
+		if k < 0 || held.Columns[k].Kind != c.Kind {
+			continue
+		}
+		was := &held.Columns[k]
+		if was.TimeOfDay == "" && c.TimeOfDay != "" && slices.Contains(held.Ignore, c.TimeOfDay) {
+			return nil, fmt.Errorf("column %s: the stored rows lack the time of day in column %s; delete "+
+				"all imports first, or remove timeOfDay", c.Name, c.TimeOfDay)
+		}
+		c.TimeOfDay = cmp.Or(c.TimeOfDay, was.TimeOfDay)
+		c.Counter = c.Counter || was.Counter
+	}
+	return &next, nil
 }
 
 // keepStatuses returns the given schema with the label's values that only the table lists, so that

@@ -103,7 +103,7 @@ func columnDifference(own, want *schemas.Column, who string) string {
 		key, _, _ := strings.Cut(a.Type().Field(i).Tag.Get("json"), ",")
 		mayGrow := key == "min" || key == "max" || key == "categories" || key == "key" && own.Key ||
 			key == "required" && own.Owner || key == "aliases" || key == "zone" ||
-			key == "counter" ||
+			key == "counter" || key == "timeOfDay" ||
 			key == "group" || key == "entity" || key == "inherit" || key == "shareable" ||
 			key == "noneOf" || key == "pending" || key == "remarks" || key == "purchase"
 		if !mayGrow && !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
