@@ -44,7 +44,7 @@ func TestTableGainsBasketsAndStreamsImports(t *testing.T) {
 	if _, err := s.RowsAs(baskets.WithoutKeys(), Train); err != nil {
 		t.Errorf("a job with baskets does not fit the plain table: %v", err)
 	}
-	importPurchases(t, s, baskets, "a,3,10,-2\na,2,20,1\n")
+	importPurchases(t, s, baskets, "a,3,10,-2\na,2,20,1\na,5,30,8\n")
 	importPurchases(t, s, plain, "a,4,30,7\n")
 	show := func(rows []schemas.Row, err error) (text string) {
 		if err != nil {
@@ -56,7 +56,8 @@ func TestTableGainsBasketsAndStreamsImports(t *testing.T) {
 		return text
 	}
 	for _, c := range []struct{ name, got, want string }{
-		{"table", show(s.Rows(Train)), "[0 0 1 NaN][1 2 1 -2][0 1 2 1][2 1 3 7]"},
+		{"table", show(s.Rows(Train)),
+			"[0 0 1 NaN][1 2 1 -2][0 1 2 1][1 3 3 8][2 1 3 7]"},
 		{"plain job", show(s.RowsAs(plain.WithoutKeys(), Train)), "[0 0 1][1 2 1][0 1 2]"},
 		{"private job", show(s.PrivateRows(baskets.WithoutKeys())), "[0 0 1 NaN][1 2 1 -2][0 1 2 1]"},
 	} {

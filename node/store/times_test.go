@@ -1,10 +1,13 @@
 package store
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 )
 
 func TestStoredTimesSayWhetherANumberIsASerialDate(t *testing.T) {
@@ -45,5 +48,32 @@ func TestTableWithRowsKeepsItsTimeOfDay(t *testing.T) {
 	e.file(file)
 	if err := e.SetSchema(schema("clock")); err == nil {
 		t.Error("the next export would store the event again")
+	}
+}
+
+func TestNewestFirstLogGivesTheSameTable(t *testing.T) {
+	// Each visit has one time, and repeats an item. The exports span blocks, overlap and cut visits.
+	const events = 3*engine.MaxBlockRows + 2
+	var lines []string
+	for i := range events {
+		lines = append(lines, fmt.Sprintf("%d,s%d,,view,%c,\n", 1772000000+i/4, i/4, "abac"[i%4]))
+	}
+	want := strings.Repeat("abac", events/4+1)[:events]
+	export := func(from, to int) string {
+		part := slices.Clone(lines[from:to])
+		slices.Reverse(part)
+		return eventHeader + strings.Join(part, "")
+	}
+	e := newEventTable(t, eventSchema())
+	cut := 2*engine.MaxBlockRows + 1
+	e.file(export(0, cut))
+	e.file(export(100, events-12))
+	e.post(export(events-12, events))
+	if done := e.file(export(0, events)); done.Added != 0 {
+		t.Errorf("the whole log: %s", done)
+	}
+	e.restart()
+	if got, times := e.read(); got != want || !slices.IsSorted(times) {
+		t.Errorf("got %d events that start with %.16s", len(got), got)
 	}
 }

@@ -88,8 +88,8 @@ func (d *drafter) draftEvents(item *profile, out *Draft) error {
 	return nil
 }
 
-// warnOfEqualTimes warns if the order of the rows decides the order of a tenth of the events.
-// Purchases with the same time are one order, so their order does not matter.
+// warnOfEqualTimes warns if a tenth of the events have equal times in files whose times show no
+// direction. Purchases with the same time are one order, so their order does not matter.
 func (d *drafter) warnOfEqualTimes(visitor, when *profile, out *Draft) {
 	type moment struct {
 		visitor string
@@ -97,39 +97,33 @@ func (d *drafter) warnOfEqualTimes(visitor, when *profile, out *Draft) {
 	}
 	visitors, times, purchases := d.cells(visitor), d.cells(when), d.purchaseRows()
 	s, at := when.candidate(schemas.Time).schema, make([]float64, 1)
-	previous, bought := map[string]float64{}, map[moment]bool{}
-	var events, equal, rises, falls int
-	for row, id := range visitors {
-		if slices.Contains(d.fileEnds, row) {
-			clear(previous)
-			clear(bought)
+	var events, unordered, row int
+	for _, end := range append(slices.Clip(d.fileEnds), len(visitors)) {
+		var direction schemas.Direction[string]
+		bought := map[moment]bool{}
+		equal := 0
+		for ; row < min(end, len(visitors)); row++ {
+			// drafter.instants would drop fractions of a second.
+			if visitors[row] == "" || times[row] == "" || when.probe.Read(s, times[row], at) != nil {
+				continue
+			}
+			now := moment{visitors[row], at[0]}
+			direction.Add(now.visitor, now.at)
+			events++
+			if hasOrder, seen := bought[now]; seen && !(hasOrder && purchases[row]) {
+				equal++
+			}
+			bought[now] = bought[now] || purchases[row]
 		}
-		// drafter.instants would drop fractions of a second.
-		if id == "" || times[row] == "" || when.probe.Read(s, times[row], at) != nil {
-			continue
+		if !direction.Known() {
+			unordered += equal
 		}
-		now := moment{id, at[0]}
-		events++
-		if hasOrder, seen := bought[now]; seen && !(hasOrder && purchases[row]) {
-			equal++
-		}
-		if last, ok := previous[id]; ok && now.at > last {
-			rises++
-		} else if ok && now.at < last {
-			falls++
-		}
-		previous[id], bought[now] = now.at, bought[now] || purchases[row]
 	}
-	if equal == 0 || 10*equal < events {
-		return
+	if unordered > 0 && 10*unordered >= events {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %d %% of the events have the same "+
+			"time as their visitor's previous event, and the file is not sorted by time; such events are "+
+			"taken to be oldest first", when.name, 100*unordered/events))
 	}
-	advice := "the file must list each visit oldest first, or have finer times"
-	if falls > 2*rises { // in a shuffled file, times fall as often as they rise
-		advice = "the file is newest first and must be reversed, or the model learns the visits backwards"
-	}
-	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %d %% of the events have the same "+
-		"time as their visitor's previous event, so the order of the rows decides which came first; %s",
-		when.name, 100*equal/events, advice))
 }
 
 // purchaseRows marks the recorded rows that are purchases.

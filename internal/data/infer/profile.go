@@ -68,6 +68,7 @@ type profile struct {
 	high           float64 // the largest number
 	whole          bool    // whether all numbers are integers
 	rising         bool    // whether the numbers are strictly increasing
+	climbs         bool    // whether any number is larger than the previous number
 	falls          bool    // whether any number is smaller than the previous number
 	nonNumbers     int     // number of values that are not numbers, up to maxNonNumbers
 	firstNonNumber string  // the first value that is not a number
@@ -300,6 +301,7 @@ func (p *profile) number(x float64) {
 	p.low, p.high = min(p.low, x), max(p.high, x)
 	p.whole = p.whole && x == math.Trunc(x)
 	p.rising = p.rising && x > p.last
+	p.climbs = p.climbs || x > p.last && !math.IsInf(p.last, -1)
 	p.falls = p.falls || x < p.last
 	p.hasZero = p.hasZero || x == 0
 	p.last = x

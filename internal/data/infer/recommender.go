@@ -138,7 +138,7 @@ func (d *drafter) customerColumn(item *profile) *profile {
 
 // orderColumn returns the column that puts the rows of an interaction log in chronological order,
 // or nil if there is none. It prefers a date column, then a numeric column whose name suggests a
-// time. In a file with few columns, it also accepts order numbers that never decrease.
+// time. In a file with few columns, it also accepts order numbers that are sorted.
 func (d *drafter) orderColumn(item *profile) *profile {
 	if p := d.timeColumn(); p != nil && !p.clock {
 		return p
@@ -149,7 +149,8 @@ func (d *drafter) orderColumn(item *profile) *profile {
 	}
 	return cmp.Or(d.lastColumn(func(p *profile) bool { return number(p) && p.header.Time }),
 		d.lastColumn(func(p *profile) bool {
-			return number(p) && p.header.Reference && !p.falls && len(d.columns) <= narrowLog
+			return number(p) && p.header.Reference && !(p.falls && p.climbs) &&
+				len(d.columns) <= narrowLog
 		}))
 }
 

@@ -127,3 +127,14 @@ func TestDateAndTimeOfDayJoin(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoriesOfANewestFirstFile(t *testing.T) {
+	s := timeSchema(schemas.Column{}, schemas.Column{Name: "who", Kind: schemas.ID, Min: 1, Max: 9},
+		schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 9},
+		schemas.Column{Name: "seen", Kind: schemas.Sequence, Length: 1, Max: 9, Of: "item", By: "who"})
+	want, _, _ := datatest.ReadAll(s, "at,who,item,y\n1,1,1,1\n1,1,2,1\n2,2,3,1\n2,2,4,1\n")
+	got, _, err := datatest.ReadAll(s, "at,who,item,y\n2,2,4,1\n2,2,3,1\n1,1,2,1\n1,1,1,1\n")
+	if err != nil || !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}

@@ -22,7 +22,7 @@ import (
 // events:
 //
 //   - Events are sorted by the schema's time column. Without a time column, or at equal times, they
-//     stay in file order.
+//     stay in file order. A newest-first file is reversed first; see Direction.
 //   - If the label is boolean, only events with a true label are added to a history. The history
 //     then contains what was bought, not what was merely shown.
 //   - An event without a user has no history. An event without an item is not added to any history.
@@ -83,10 +83,11 @@ const maxGathered = 1 << 25
 // Gathering buffers the rows of a file in order to build their histories once the whole file has
 // been read.
 type Gathering struct {
-	schema *Schema
-	places []int
-	values int // total number of values in the buffered rows
-	events []event
+	schema    *Schema
+	places    []int
+	values    int // total number of values in the buffered rows
+	events    []event
+	direction *RowDirection // of the rows from Add
 }
 
 type event struct {
@@ -102,7 +103,7 @@ func NewGathering(s *Schema) *Gathering {
 	if !slices.ContainsFunc(s.Columns, func(c Column) bool { return c.gathered() }) {
 		return nil
 	}
-	return &Gathering{schema: s, places: s.places()}
+	return &Gathering{schema: s, places: s.places(), direction: NewRowDirection(s)}
 }
 
 // Gathers reports whether the schema has history columns: sequences that are built from earlier
@@ -132,11 +133,15 @@ func (g *Gathering) Add(line int, row Row) error {
 			"memory, and the limit is %d values; split the file", line, maxGathered)
 	}
 	g.events = append(g.events, event{line, row})
+	g.direction.AddRow(row)
 	return nil
 }
 
 // Each fills in the history of every row and passes the row to the callback, in time order.
 func (g *Gathering) Each(do func(line int, row Row) error) error {
+	if g.direction.Backwards() {
+		slices.Reverse(g.events)
+	}
 	if at := g.time(); at >= 0 {
 		slices.SortStableFunc(g.events, func(a, b event) int { return cmp.Compare(a.row[at], b.row[at]) })
 	}

@@ -85,10 +85,8 @@ func TestDraftRecognisesEventLogs(t *testing.T) {
 		hasRoles("aid", "ts", "session", "", "type", "", `purchase: \[orders\]`))
 	add("Yoochoose", "Session ID,Timestamp,Item ID,Category", "visit time item 0|S|1",
 		hasRoles("Item ID", "Timestamp", "Session ID", "", "", "", ""))
-	dates := hasRoles("itemId", "eventdate", "sessionId", "userId", "", "", "")
-	dates.not = slices.DeleteFunc(dates.not, func(text string) bool { return text == "warning" })
-	dates.want = append(dates.want, "warning: column eventdate: .* same time")
-	add("Diginetica", "sessionId,userId,itemId,timeframe,eventdate", "visit NA item row day", dates)
+	add("Diginetica", "sessionId,userId,itemId,timeframe,eventdate", "visit NA item row day",
+		hasRoles("itemId", "eventdate", "sessionId", "userId", "", "", ""))
 	add("GA4", "event_date,event_timestamp,event_name,user_id,user_pseudo_id,ga_session_id,"+
 		"ga_session_number,item_id,item_name,quantity",
 		"yyyymmdd us view_item|select_item|add_to_cart|begin_checkout|purchase member user visit "+
@@ -199,11 +197,12 @@ func TestDraftWarnsOfEqualEventTimes(t *testing.T) {
 	})
 	checkDrafts(t, map[string]draftCase{
 		"milliseconds": {files: all(quick), want: all("event: true"), not: all("same time")},
-		"only dates": {files: all(days), not: all("newest first"),
-			want: all(`warning: column at: 7\d % of the events have the same time.*oldest first`)},
-		"newest first": {files: all(reversed(days)), want: all("newest first and must be reversed")},
-		"fine times":   {files: all(reversed(shopEvents())), not: all("warning")},
-		"orders":       {files: all(orders), want: all("event: true"), not: all("warning")},
+		"only dates":   {files: all(days), not: all("warning")},
+		"newest first": {files: all(reversed(days)), not: all("warning")},
+		"one date": {files: all(eventLog(header, "2026-03-01 session view|view|cart item")),
+			want: all(`warning: column at: \d+ % of the events have the same time.*not sorted`)},
+		"fine times": {files: all(reversed(shopEvents())), not: all("warning")},
+		"orders":     {files: all(orders), want: all("event: true"), not: all("warning")},
 		"shops with the same ids": {files: all(shopEvents(), shopEvents()), jointOnly: true,
 			not: all("same time")},
 	})

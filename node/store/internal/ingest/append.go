@@ -178,6 +178,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 		_, err = io.Copy(io.Discard, in)
 	}
 	b.digest, b.untimed = in.digest(), b.lacksTimes()
+	b.putOldestFirst()
 	if err == nil && len(b.rows) == 0 {
 		return noRows(schema, b.src.Name, b.Skipped)
 	}

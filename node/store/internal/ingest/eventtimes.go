@@ -95,6 +95,21 @@ func (c *eventClock) next() float64 {
 	return later
 }
 
+// putOldestFirst reverses a batch that is part of a newest-first export. A single earlier time is
+// no evidence of that, because an app may send one event late.
+func (b *batchWriter) putOldestFirst() {
+	if len(b.rows) <= 2 || b.untimed {
+		return
+	}
+	d := schemas.NewRowDirection(b.growth.Schema())
+	for _, row := range b.rows {
+		d.AddRow(row.values)
+	}
+	if d.Backwards() && d.Falls() > 1 {
+		slices.Reverse(b.rows)
+	}
+}
+
 // lacksTimes reports whether the batch has events that need the node's time.
 func (b *batchWriter) lacksTimes() bool {
 	s := b.growth.Schema()

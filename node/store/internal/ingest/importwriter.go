@@ -37,6 +37,7 @@ type fileWriter struct {
 	origin engine.Origin
 
 	clock     *eventClock // nil unless the table is an event log
+	direction *schemas.RowDirection
 	days      *totals.Days
 	owners    *table.GroupOwners
 	histories *forget.Histories
@@ -76,6 +77,7 @@ func (im *Importer) beginImport(src *Source) (*fileWriter, error) {
 	f.layout = records.NewLayout(s)
 	f.keys = schemas.NewKeys(s)
 	f.clock = im.newEventClock()
+	f.direction = schemas.NewRowDirection(s)
 	f.days = totals.NewDays(s, tx.Now())
 	f.owners = im.table.NewGroupOwners(s)
 	f.histories = forget.HistoriesOf(s)
@@ -101,6 +103,7 @@ func (f *fileWriter) close() {
 // add stages one row, unless it is expired or blocked by a tombstone.
 func (f *fileWriter) add(line int, row schemas.Row) error {
 	f.clock.convert(row)
+	f.direction.AddRow(row)
 	f.days.Add(row)
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = report.Newest(report.AsOf, row, f.file.to.Now)
@@ -139,6 +142,11 @@ var errNoKey = errors.New("the key is missing")
 func (f *fileWriter) commit(
 	ctx context.Context, digest string, skipped validate.Skipped,
 ) (Imported, error) {
+	if f.in.reversed = f.direction.Backwards(); f.in.reversed {
+		if err := f.file.reverse(ctx); err != nil {
+			return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
+		}
+	}
 	staged := f.file.to.Import
 	staged.Digest = digest
 	staged.Skipped = skipped.Rows

@@ -18,6 +18,8 @@ type incoming struct {
 	// row returns an admitted row, which is valid until the next call. Ascending access is fast.
 	row func(n int) (schemas.Row, *engine.Meta, error)
 
+	// reversed is true if row 0 is the file's last. lineRuns and lacks stay in file order.
+	reversed bool
 	lineRuns []lineRun
 	absent   absentSets
 	lacks    []uint16 // by row: its number in `absent`; shorter if the last rows lack nothing
@@ -45,8 +47,17 @@ func (in *incoming) note(line int, absent []int) {
 	in.count++
 }
 
+// noted returns the number that row n had when it was noted.
+func (in *incoming) noted(n int) int {
+	if in.reversed && n < in.count {
+		return in.count - 1 - n
+	}
+	return n
+}
+
 // lineOf returns the line of row n.
 func (in *incoming) lineOf(n int) int {
+	n = in.noted(n)
 	k := len(in.lineRuns) - 1
 	if in.lineRuns[k].row > n {
 		k = sort.Search(k, func(k int) bool { return in.lineRuns[k].row > n }) - 1
@@ -56,7 +67,7 @@ func (in *incoming) lineOf(n int) int {
 
 // fillAbsent copies the stored values of the columns that row n lacks.
 func (in *incoming) fillAbsent(n int, row, stored schemas.Row) {
-	if n < len(in.lacks) {
+	if n = in.noted(n); n < len(in.lacks) {
 		in.absent.fill(in.lacks[n], row, stored)
 	}
 }

@@ -100,6 +100,30 @@ func (f *stagedRows) newCopy() *engine.Appender {
 	return a
 }
 
+// reverse stages the rows again in the opposite order. All later steps then see a newest-first log
+// as if it had been exported oldest first.
+func (f *stagedRows) reverse(ctx context.Context) error {
+	if err := f.to.Close(); err != nil {
+		return err
+	}
+	turned := stagedRows{tx: f.tx, to: f.newCopy()}
+	for position := f.read - 1; position >= 0; position-- {
+		turned.count(f.admitted.has(position))
+	}
+	for n := f.rows - 1; n >= 0; n-- {
+		row, m, err := f.row(n)
+		if err == nil {
+			err = cmp.Or(ctx.Err(), turned.addUnchecked(row, *m))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	f.tx.DropImport(f.to.Import.ID)
+	*f = turned
+	return nil
+}
+
 // finish sets the metadata that depends on the whole file. It assigns a split to each row that has
 // none, based on the file's digest and the row's position. It also decides which rows wait for their
 // outcome. No rows can be added afterwards.

@@ -98,6 +98,9 @@ func Read(s Source) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.table.isNewestFirst(rows) {
+		slices.Reverse(rows)
+	}
 	slices.SortStableFunc(rows, func(a, b timedRow) int { return cmp.Compare(a.time, b.time) })
 	// A row whose label is not final cannot be scored.
 	rows, warning, err := datasets.Mature(s.Schema, s.Name, rows,
@@ -126,6 +129,18 @@ func Read(s Source) (*File, error) {
 	}
 	f.rows = rows
 	return f, f.splitPeriods(rows, nodes)
+}
+
+// isNewestFirst reports whether the rows are a log that an import would reverse.
+func (t *table) isNewestFirst(rows []timedRow) bool {
+	if t.history == nil {
+		return false
+	}
+	var d schemas.Direction[string]
+	for _, r := range rows {
+		d.Add(r.Row[t.owner], r.time)
+	}
+	return d.Backwards()
 }
 
 // timeColumn returns the name of the schema's time column, or "" if there is none.

@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// eventLog holds the files of an event log. It has one record per event, in file order, which
+// eventLog holds the files of an event log. It has one record per event, in the order that
 // decides between equal times. A record's `row` holds the values at the offsets below.
 type eventLog struct {
 	schema *schemas.Schema
@@ -32,7 +32,10 @@ func (c Config) readEvents() (*eventLog, error) {
 		if err != nil {
 			return nil, err
 		}
+		first := len(e.events)
+		direction := schemas.NewRowDirection(c.Schema)
 		err = c.readRows(file, func(line int, row schemas.Row) error {
+			direction.AddRow(row)
 			p := e.places
 			if math.IsNaN(row[p.Time]) || !p.HasVisitor(row) || !p.HasAction(row) {
 				return nil
@@ -49,6 +52,9 @@ func (c Config) readEvents() (*eventLog, error) {
 		})
 		if err != nil {
 			return nil, err
+		}
+		if direction.Backwards() {
+			slices.Reverse(e.events[first:])
 		}
 	}
 	return e, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +42,28 @@ func eventConfig(t *testing.T) Config {
 		{name: kind, kind: category, event: true, categories: [view, search, buy], purchase: [buy]},
 		{name: history, kind: sequence, length: 5, max: 150, of: item, by: session}]}`,
 		"at,session,user,kind,item,term", len(rows), func(i int) string { return rows[i] })
+}
+
+func TestNewestFirstEventsAreReadFromTheEnd(t *testing.T) {
+	c := eventConfig(t)
+	read := func() (events []string) {
+		log, err := c.readEvents()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range log.events {
+			events = append(events, fmt.Sprint(r.start, r.row))
+		}
+		return events
+	}
+	want := read()
+	text, err := os.ReadFile(c.Files[0].Path)
+	lines := slices.Collect(strings.Lines(string(text)))
+	slices.Reverse(lines[1:])
+	err = errors.Join(err, os.WriteFile(c.Files[0].Path, []byte(strings.Join(lines, "")), 0o600))
+	if err != nil || !slices.Equal(read(), want) {
+		t.Error("the events differ", err)
+	}
 }
 
 func TestEventsAreComparedInTheirOwnWords(t *testing.T) {

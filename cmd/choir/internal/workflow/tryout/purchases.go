@@ -66,7 +66,9 @@ func (p *purchaseLog) readOrders(c Config, file File) (orders []*record, err err
 	parts, label := map[order][]*record{}, c.Schema.LabelPlace()
 	when := columnOffset(c.Schema, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	group := columnOffset(c.Schema, func(c schemas.Column) bool { return c.Group })
+	direction := schemas.NewRowDirection(c.Schema)
 	err = c.readRows(file, func(line int, row schemas.Row) error {
+		direction.AddRow(row)
 		short := slices.Concat(row[:p.historyFrom], row[p.historyTo:])
 		key := order{customer: short[p.customer], time: row[when]}
 		if math.IsNaN(key.customer + key.time + row[label]) {
@@ -92,6 +94,9 @@ func (p *purchaseLog) readOrders(c Config, file File) (orders []*record, err err
 		}
 		return nil
 	})
+	if direction.Backwards() {
+		slices.Reverse(orders)
+	}
 	return orders, err
 }
 
