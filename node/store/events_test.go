@@ -146,6 +146,18 @@ func TestFileStoresGuestsAndSearches(t *testing.T) {
 	}
 }
 
+func TestSearchForAMarkerIsASearch(t *testing.T) {
+	e := newEventTable(t, eventSchema())
+	e.file(eventHeader + "1,s,,,,na\n2,s,,,,NULL\n3,s,,view,a,none\n" +
+		"4,s,,view,b,NA\n5,s,,view,NA,NA\n6,s,,view,c,null\n")
+	e.expect("??a?bc")
+	for _, term := range []string{"na", "None", "null"} {
+		e.post(`{"session":"s","term":"` + term + `"}`)
+	}
+	e.post("session,term\ns,null\n")
+	e.expect("??a?bc????")
+}
+
 func TestPostedEventsOmitKeys(t *testing.T) {
 	e := newEventTable(t, eventSchema())
 	for _, body := range []string{

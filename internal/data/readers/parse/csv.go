@@ -120,6 +120,9 @@ func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 	}
 	for i, text := range texts {
 		if k := f.columns[i]; k >= 0 {
+			if f.schema.Columns[k].Search && f.marksNoSearch(text) {
+				text = ""
+			}
 			err = f.setText(row, k, text)
 		} else if i == f.image {
 			err = f.setImage(row, text)

@@ -81,8 +81,7 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 		c.Counter = true
 	}
 	text = strings.TrimSpace(text)
-	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) ||
-		c.Search && schemas.IsMissingWord(text) {
+	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) {
 		text = ""
 	}
 	if f.config.Texts != nil {

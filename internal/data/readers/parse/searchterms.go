@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"choir.example/internal/data/schemas"
 )
@@ -47,4 +48,20 @@ func (t *Table) hasExtraFields(fields []string) bool {
 		(len(t.sample) < 2 || slices.ContainsFunc(t.sample, func(row []string) bool {
 			return len(row) >= len(t.Header) && len(row) < len(fields)
 		}))
+}
+
+// marksNoSearch reports whether the search cell of the current line is a program's marker for a
+// missing value. Visitors also search for "null", so the item's cell decides: a program that leaves
+// it empty writes no markers. JSON has its own null, and needs no such rule.
+func (f *tableReader) marksNoSearch(cell string) bool {
+	cell = strings.TrimSpace(cell)
+	if !schemas.IsMissingWord(cell) || cell == "na" || cell == "none" { // no program writes these
+		return false
+	}
+	item := slices.IndexFunc(f.table.Header,
+		func(name string) bool { return schemas.FieldIndex(f.schema, name) == f.label })
+	if item < 0 {
+		return cell != strings.ToLower(cell)
+	}
+	return strings.TrimSpace(f.texts[item]) != ""
 }
