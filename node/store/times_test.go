@@ -77,3 +77,22 @@ func TestNewestFirstLogGivesTheSameTable(t *testing.T) {
 		t.Errorf("got %d events that start with %.16s", len(got), got)
 	}
 }
+
+func TestLaterFileGetsTheUnitOfTheStoredTimes(t *testing.T) {
+	s := &schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "at", Kind: schemas.Time}, {Name: "x", Kind: schemas.Boolean},
+		{Name: "y", Kind: schemas.Boolean}}}
+	e := newEventTable(t, s)
+	e.file("at,x,y\n1772000000000,0,1\n")
+	e.file("at,x,y\n1772100000,0,1\n")
+	sn := e.Snapshot()
+	defer sn.Close()
+	var times []float64
+	must(t, sn.Scan(func(row schemas.Row, _ *Meta) error {
+		times = append(times, row[0])
+		return nil
+	}))
+	if !slices.Equal(times, []float64{1772000000000, 1772100000000}) {
+		t.Errorf("got %f", times)
+	}
+}

@@ -132,7 +132,7 @@ func (p *profile) numbersAreTimes() bool {
 	return !slices.ContainsFunc(append(sortedNumbers(p.sampled(schemas.Numeric)), p.low, p.high),
 		func(x float64) bool {
 			t, u := schemas.TimeOf(x)
-			return u != unit || !ofThisCentury(t)
+			return u != unit && !(u.SinceEpoch() && unit.SinceEpoch()) || !ofThisCentury(t)
 		})
 }
 

@@ -21,8 +21,13 @@ func TestZonesAndWarningsOfTimes(t *testing.T) {
 		{"+08:00", "2020-03-04 16:30 UTC", "1583339400 [] <nil>"},
 		{"+08:00", "2020-03-04T17:30+01:00", "1583339400 [] <nil>"},
 		{"Atlantis", "1", "expected a name"},
-		{"", time.Now().UTC().Add(time.Hour).Format(time.DateTime), "in the future"},
-		{"", "1583339400,1\n1583339400000", "different units"},
+		{"", time.Now().UTC().Add(13 * time.Hour).Format(time.DateTime), " [] <nil>"},
+		{"", time.Now().UTC().Add(15 * time.Hour).Format(time.DateTime), "in the future"},
+		{"", "1583339400,1\n1583339401000", "1583339401 [] <nil>"},
+		{"", "1583339400000,1\n2020-03-04 16:30:01", "1583339401000 [] <nil>"},
+		{"", "1583339400,1\n20200305", "1583366400 [] <nil>"},
+		{"", "20200304,1\n2020-03-05", "20200305 [] <nil>"},
+		{"", "20200304,1\n2020-03-05 10:00", "use one format"},
 	} {
 		var at float64
 		skipped, err := readers.CSV{Zone: c.zone}.Read(strings.NewReader("at,y\n"+c.at+",1\n"), "f",

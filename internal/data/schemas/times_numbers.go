@@ -65,3 +65,19 @@ func InUnit(x float64, to TimeUnit) float64 {
 	micros := math.Round((x - whole*from.perSecond) * 1e6 / from.perSecond)
 	return whole*to.perSecond + micros*to.perSecond/1e6
 }
+
+// ToUnit converts a date or Unix time of time column c to another unit. ok is false if that unit is
+// a date in digits that cannot hold the time of day.
+func ToUnit(c *Column, x float64, to TimeUnit) (_ float64, ok bool) {
+	if _, from := TimeOf(x); from.SinceEpoch() && to.SinceEpoch() {
+		return InUnit(x, to), true
+	}
+	seconds := c.unixSeconds(x)
+	if to.SinceEpoch() {
+		return to.number(seconds), true
+	}
+	t := time.Unix(int64(seconds), 0)
+	_, offset := t.In(zoneAround(c.Zone, t)).Zone()
+	x = to.number(seconds + float64(offset))
+	return x, c.unixSeconds(x) == math.Floor(seconds)
+}

@@ -168,7 +168,7 @@ func StreamBaskets(c Config) Config {
 }
 
 // WithStoredTime returns options for a table that holds the given value in its time column. If that
-// is a count, so are the file's times. 0 means that the table holds no time.
+// is a count, so are the file's times. If it is a Unix time, they get its unit. 0 means no time.
 func WithStoredTime(c Config, stored float64) Config {
 	c.storedTime = stored
 	return c

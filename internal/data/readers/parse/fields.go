@@ -60,7 +60,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	f.openCounts = make([][2]int, len(s.Columns))
 	f.times.chooseZones(config, s, "")
 	f.times.order, f.times.given = config.Dates, config.Dates != ""
-	f.times.numbers.counts = schemas.IsCount(config.storedTime)
+	f.times.numbers = newTimeNumbers(config.storedTime)
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}

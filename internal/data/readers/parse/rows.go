@@ -369,7 +369,10 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	if err != nil || len(f.faults) > faults || f.schema.Columns[k].Kind != schemas.Time {
 		return err
 	}
-	f.fields.times.observe(row[f.places[k]])
+	row[f.places[k]], err = f.fields.times.observe(&f.schema.Columns[k], row[f.places[k]])
+	if err != nil {
+		return f.columnError(f.schema.Columns[k].Name, err)
+	}
 	if math.IsNaN(row[f.places[k]]) {
 		text = ""
 	}
@@ -378,8 +381,8 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	numbers.observe(&f.schema.Columns[k], text, row[f.places[k]])
 	text = f.fields.times.yearFirst(numbers.date(&f.schema.Columns[k], text))
 	if zoneless := f.fields.config.Zoneless; zoneless != nil {
-		*zoneless = (f.fields.config.Zone == "" || f.fields.times.earlierZone != "") &&
-			schemas.Zoneless(text)
+		*zoneless = isDateInDigits(text) ||
+			(f.fields.config.Zone == "" || f.fields.times.earlierZone != "") && schemas.Zoneless(text)
 	}
 	if texts := f.fields.config.Texts; texts != nil {
 		(*texts)[k] = f.fields.times.inZone(text)

@@ -2,6 +2,7 @@ package parse
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -16,10 +17,8 @@ import (
 type timeParser struct {
 	zone   *time.Location // zone for times that specify none; nil means the column's zone
 	latest time.Time
-	unit   schemas.TimeUnit // unit of the most recent time
-	mixed  bool             // true if the file's times use different units
-	order  string           // order of day and month; empty while unknown
-	given  bool             // true if the user set the order explicitly
+	order  string // order of day and month; empty while unknown
+	given  bool   // true if the user set the order explicitly
 
 	// earlierOrder is the order of day and month that was saved from earlier imports. It is used
 	// until an unambiguous date reveals this file's order.
@@ -123,33 +122,38 @@ func (f *timeParser) inZone(text string) string {
 	return text
 }
 
-// observe records a row's time, to detect future times and mixed units.
-func (f *timeParser) observe(x float64) {
+// observe records a row's time, and converts it to the unit of the earlier ones.
+func (f *timeParser) observe(c *schemas.Column, x float64) (float64, error) {
 	t, unit := schemas.TimeOf(x)
-	// Ignore a time with an implausible year. Such a value is either missing, or a counter rather
-	// than a timestamp.
-	if year := t.Year(); year < 1980 || year >= 2100 {
-		return
+	if !isPlausible(t) || c.Counter {
+		return x, nil
 	}
-	f.mixed = f.mixed || !f.latest.IsZero() && unit != f.unit
-	f.unit = unit
 	if t.After(f.latest) {
 		f.latest = t
 	}
+	f.numbers.unit = cmp.Or(f.numbers.unit, unit)
+	if unit == f.numbers.unit {
+		return x, nil
+	}
+	x, ok := schemas.ToUnit(c, x, f.numbers.unit)
+	if !ok {
+		return 0, errors.New("the time is finer than the earlier ones, which are dates in digits such " +
+			"as 20260304; use one format for all times")
+	}
+	return x, nil
 }
 
+// isPlausible is false for a missing time, a placeholder or a count.
+func isPlausible(t time.Time) bool { return t.Year() >= 1980 && t.Year() < 2100 }
+
 func (f *timeParser) warnings(now time.Time) (all []string) {
-	const skew = 10 * time.Minute // tolerated clock skew between machines
-	if f.latest.After(now.Add(skew)) {
+	const maxOffset = 14 * time.Hour // a local time without a zone can be this far ahead of UTC
+	if f.latest.After(now.Add(maxOffset)) {
 		all = append(all, "the latest time in the file, "+f.latest.Format(time.RFC3339)+
-			", is in the future; if the file uses local time, set --zone")
+			", is in the future")
 	}
 	if f.zoneWarning != "" {
 		all = append(all, f.zoneWarning)
-	}
-	if f.mixed {
-		all = append(all, "the file's times use different units, such as seconds and milliseconds, so "+
-			"histories will be out of order; use one format for all times")
 	}
 	return all
 }

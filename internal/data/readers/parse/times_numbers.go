@@ -11,9 +11,20 @@ import (
 type timeNumbers struct {
 	// counts is true if the table holds counts, even though its schema may not say so.
 	counts bool
+	// unit is that of the table's Unix times, or else of the file's first time. It starts as zero.
+	unit schemas.TimeUnit
 	// The file's first serial date and its first count, as written.
 	serial, count string
 	rowIsSerial   bool // whether the current row's time is a serial date
+}
+
+// newTimeNumbers takes a value of the table's time column, or 0.
+func newTimeNumbers(stored float64) timeNumbers {
+	n := timeNumbers{counts: schemas.IsCount(stored)}
+	if t, unit := schemas.TimeOf(stored); isPlausible(t) && unit.SinceEpoch() {
+		n.unit = unit
+	}
+	return n
 }
 
 // date writes a serial date of time column c as a date. It returns other cells unchanged.
@@ -33,6 +44,17 @@ func (n *timeNumbers) observe(c *schemas.Column, text string, x float64) {
 	case n.count == "" && schemas.IsCount(x) && IsPlainNumber(text):
 		n.count = strings.Clone(text)
 	}
+}
+
+// isDateInDigits reports whether a cell is a number such as 20260304. It has no time zone, which
+// its value no longer shows once it is converted to Unix time.
+func isDateInDigits(text string) bool {
+	var x float64
+	if !IsPlainNumber(text) || schemas.ParseNumber(text, &x) != nil {
+		return false
+	}
+	_, unit := schemas.TimeOf(x)
+	return !unit.SinceEpoch()
 }
 
 // checkTimeNumbers rejects a file whose times may be a counter that passes through the range of
