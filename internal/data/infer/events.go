@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // An event log has one row for each action of a visitor, such as a view, a search or a purchase.
@@ -79,7 +80,9 @@ func (d *drafter) draftEvents(item *profile, out *Draft) error {
 			"identifies the visits of guests, name it with --session COLUMN")
 	}
 	if kind != nil {
-		d.choosePurchases(kind, out)
+		if err := d.choosePurchases(kind, out); err != nil {
+			return err
+		}
 	}
 	d.warnOfEqualTimes(cmp.Or(session, customer), when, out)
 	used := slices.DeleteFunc(slices.Clone(d.columns),
@@ -140,21 +143,22 @@ func (d *drafter) purchaseRows() []bool {
 }
 
 // choosePurchases sets the kinds of events that mean a purchase.
-func (d *drafter) choosePurchases(kind *profile, out *Draft) {
+func (d *drafter) choosePurchases(kind *profile, out *Draft) error {
 	c := &kind.column
 	_, c.Purchase = d.choices.cutEvent()
-	for _, value := range c.Purchase {
-		if !schemas.Lists(c.Categories, value) {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: no row has the --event value %q",
-				kind.name, value))
-		}
+	occurs := func(value string) bool { return schemas.Lists(c.Categories, value) }
+	if c.Purchase != nil && !slices.ContainsFunc(c.Purchase, occurs) {
+		return usererr.WithHint(fmt.Errorf("--event: no row has %s in column %s, whose values are %.500s",
+			schemas.QuotedList(c.Purchase), kind.name, schemas.QuotedList(c.Categories)),
+			"name the one that means a purchase with "+dialects.FlagText("event", kind.name+"=VALUE")+
+				"; if there is none yet, pass "+dialects.FlagText("event", kind.name))
 	}
 	if c.Purchase == nil {
 		c.Purchase = slices.DeleteFunc(slices.Clone(c.Categories),
 			func(value string) bool { return !coltype.Purchase(value) })
 	}
 	if len(c.Purchase) > 0 {
-		return
+		return nil
 	}
 	c.Purchase = []string{"purchase"}
 	if len(c.Categories) > 1 {
@@ -162,6 +166,7 @@ func (d *drafter) choosePurchases(kind *profile, out *Draft) {
 			"purchase; if one is, name it with %s", kind.name,
 			dialects.FlagText("event", kind.name+"=VALUE")))
 	}
+	return nil
 }
 
 // holdsTerms reports whether the column may hold search terms of an event log, which no message

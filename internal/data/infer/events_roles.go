@@ -104,8 +104,8 @@ func (c *collection) hideNotSet() (reread bool, err error) {
 		e.addMissing([]string{notSet})
 		flag := dialects.FlagText("missing", e.how.Missing)
 		if e.piped {
-			c.eventRemark = notSet + " is read as a value; to treat it as missing, pass " + flag
-			continue
+			return false, usererr.WithHint(fmt.Errorf("%s has %s in place of missing values, and cannot "+
+				"be read again without them", e.name, notSet), "pass "+flag)
 		}
 		c.eventRemark = notSet + " is treated as a missing value, as with " + flag
 		if err := c.profileFile(e); err != nil {

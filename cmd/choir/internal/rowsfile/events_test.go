@@ -1,6 +1,7 @@
 package rowsfile
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,9 @@ import (
 
 	"choir.example/cmd/choir/internal/interview"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/usererr"
 )
 
 // eventLog returns a file of 60 sessions with five events each. `cells` names a generator below for
@@ -153,7 +157,9 @@ func TestEventFlags(t *testing.T) {
 		"no known purchase": {files: unnamed, flags: DraftFlags{Session: "a", Event: "b"},
 			want: all(`purchase: \[purchase\]`, "recognised as a purchase.*--event.*b=VALUE")},
 		"a misspelt purchase": {files: shop, flags: DraftFlags{Event: "event_type=bye"},
-			want: all(`no row has the --event value "bye"`)},
+			refusal: `(?s)no row has "bye".*"purchase".*--event.*event_type=VALUE`},
+		"a purchase of another shop": {files: shop, flags: DraftFlags{Event: "event_type=buy,purchase"},
+			want: all(`purchase: \[buy, purchase\]`), not: all("warning")},
 		"no session": {files: shop, flags: DraftFlags{Session: "none"},
 			want: all("by: user_id", "200 rows have no customer.*--session"), not: all("session: true")},
 		"no search": {files: shop, flags: DraftFlags{Search: "none"},
@@ -221,6 +227,15 @@ func TestDraftTreatsNotSetAsMissing(t *testing.T) {
 		"without searches": {files: all(views), want: want, not: not},
 		"two shops":        {files: all(views, views), jointOnly: true, want: want, not: not},
 	})
+	_, err := infer.FromReader("", strings.NewReader(views), "pipe", readers.CSV{})
+	hinted, ok := errors.AsType[*usererr.Hinted](err)
+	if !ok || !strings.Contains(hinted.Hint, "--missing") {
+		t.Errorf("a pipe: %v", err)
+	}
+	_, err = infer.FromReader("", strings.NewReader(views), "pipe", readers.CSV{Missing: "(not set)"})
+	if err != nil {
+		t.Errorf("a pipe with the flag: %v", err)
+	}
 }
 
 func TestASearchTermIsNeverTheCustomer(t *testing.T) {
