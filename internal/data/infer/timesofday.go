@@ -15,7 +15,8 @@ import (
 
 // timeWords matches the parts of a name that tell "Order Date" from "order_time".
 var timeWords = regexp.MustCompile(
-	`datum|date|day|time|hour|(uhr)?zeit|fecha|hora|heure|日期|时间|時間|\b(of|de|at|on|data|ora)\b| `)
+	`datum|date|day|time|hour|(uhr)?zeit|fecha|hora|heure|日期|时间|時間|` +
+		`\b(of|de|at|on|data|ora)\b| `)
 
 // subjectOf returns what a column of dates or times is about, such as "order".
 func subjectOf(p *profile) string {

@@ -2,8 +2,8 @@ package schemas
 
 import "math"
 
-// Direction finds out whether a log lists its rows oldest or newest first. That decides the order of
-// rows with equal times. V identifies a visitor. The zero value is ready to use.
+// Direction finds out whether a log lists its rows oldest or newest first. That decides the order
+// of rows with equal times. V identifies a visitor. The zero value is ready to use.
 type Direction[V comparable] struct {
 	// within compares each row with its visitor's previous row, and across with the file's.
 	within, across steps

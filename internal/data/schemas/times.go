@@ -39,7 +39,7 @@ func isYearFirst(text string) bool {
 	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-'
 }
 
-// parseTime converts a date and time, or a serial date, to Unix seconds. It returns any other number
+// parseTime converts a date and time, or a serial date, to Unix seconds. It returns other numbers
 // unchanged. A time without a zone is in the column's zone, or in UTC if the column has none.
 func (c *Column) parseTime(text string) (float64, error) {
 	text = DateText(c, text)
