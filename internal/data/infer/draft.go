@@ -237,6 +237,7 @@ func (d *drafter) draft() (*Draft, error) {
 		return nil, err
 	}
 	d.markInherited(out)
+	d.markTimesOfDay(out)
 	d.setZone(out)
 	out.Schema.Complete()
 	foldWidth(out.Schema)
@@ -399,6 +400,7 @@ func (d *drafter) add(name string, among int) *profile {
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)
 	d.columns, p.line = append(d.columns, p), &d.line
 	p.kind = d.choices.kindOf(name)
+	p.namedAsTime = d.namesTime(p)
 	p.hidesRemarks = isMeasured(p.kind) ||
 		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
 	if SameName(name, d.options.Label) && !d.choices.Filled { // with Filled, omitted means false
@@ -453,6 +455,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 	// Skip unnamed columns.
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(p *profile) bool { return p.name == "" })
+	d.findTimesOfDayIn(t, columns)
 	return d.readRows(func() (int, schemas.Row, error) {
 		line, fields, err := t.Next()
 		if errors.Is(err, io.EOF) {
@@ -462,6 +465,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			return line, nil, err
 		}
 		d.line = line
+		d.joinFields(fields, columns)
 		d.inherits.fill(func(name string) (any, bool) {
 			at := d.byName[name]
 			return fields[at], columns[at].isEmpty(fields[at])

@@ -52,6 +52,8 @@ func (p *profile) inferKind(rows int) {
 		p.ignorePersonal("dates of birth")
 	case p.isDurations():
 		p.asDuration()
+	case p.isShortDurations():
+		p.ignored = shortDurationReason
 	case p.fits(schemas.Time), p.isTimestamp():
 		p.column.Kind = schemas.Time
 	case p.fits(schemas.Numeric):
@@ -130,7 +132,7 @@ func (p *profile) numbersAreTimes() bool {
 	return !slices.ContainsFunc(append(sortedNumbers(p.sampled(schemas.Numeric)), p.low, p.high),
 		func(x float64) bool {
 			t, u := schemas.TimeOf(x)
-			return u != unit || !ofThisCentury(t)
+			return u != unit && !(u.SinceEpoch() && unit.SinceEpoch()) || !ofThisCentury(t)
 		})
 }
 

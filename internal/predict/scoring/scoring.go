@@ -4,6 +4,7 @@
 package scoring
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -49,6 +50,9 @@ func Describe(m *model.Model) Model {
 // different spellings of a category as one value, so does the copy (see FoldsAllCategories). No
 // categories or other data are copied from the table.
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
+	if schemas.HasCounter(table) && !schemas.HasParts(release) {
+		release = schemas.WithCounter(release)
+	}
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
 	s.FoldWidth = table.FoldWidth
@@ -66,6 +70,7 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 		s.Columns[k].Aliases = slices.DeleteFunc(slices.Clone(c.Aliases),
 			func(alias string) bool { return named(alias) >= 0 })
 		aliases = append(aliases, c.Aliases...)
+		s.Columns[k].TimeOfDay = cmp.Or(c.TimeOfDay, s.Columns[k].TimeOfDay)
 	}
 	for _, name := range others {
 		if named(name) < 0 && !slices.Contains(aliases, name) && !slices.Contains(s.Ignore, name) {
