@@ -235,4 +235,6 @@ const (
 	JobKeys Feature = V7
 	// SurplusFromFloor stops keep_releases from keeping releases for nodes below the floor.
 	SurplusFromFloor Feature = V7
+	// CancelledLines lets a schema with totals have cancelled columns.
+	CancelledLines Feature = V7
 )

@@ -394,8 +394,25 @@ func algorithmNeeds(settings []byte) uint32 {
 }
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each key
-// that needs a version above protocol.Floor, with Feature.NeededIf. None does yet.
-func SchemaNeeds([]byte) uint32 { return protocol.Oldest }
+// that needs a version above protocol.Floor, with Feature.NeededIf.
+func SchemaNeeds(schema []byte) uint32 {
+	var s struct {
+		History struct{ Totals bool }
+		Columns []struct {
+			Cancelled bool
+		}
+	}
+	needed := uint32(protocol.Oldest)
+	if json.Unmarshal(schema, &s) != nil {
+		return needed // a malformed schema is rejected elsewhere
+	}
+	for _, c := range s.Columns {
+		needed = max(needed,
+			protocol.CancelledLines.NeededIf(c.Cancelled && s.History.Totals),
+		)
+	}
+	return needed
+}
 
 func fieldsNeed(m protoreflect.Message) uint32 {
 	needed := uint32(protocol.Oldest)

@@ -162,16 +162,6 @@ func (f *forecast) hasUnknownSteps(label *sharedColumn) bool {
 	return f.choices.Horizon == "" && empty || gaps && p.low > max(p.high/5, 3)
 }
 
-// warnOfCancelled warns of lines that the totals would include although they were not sold.
-func (f *forecast) warnOfCancelled(d *Draft) {
-	for _, one := range f.columns {
-		if p := *one.all; p.values > p.nullWords && one.name != d.Schema.Label && p.asCancelled(d.Rows) {
-			d.Warnings = append(d.Warnings, "column "+one.name+" marks cancelled lines, which count as "+
-				"demand; leave them out of the export, or give them the quantity 0")
-		}
-	}
-}
-
 // finish adapts a draft that has its history to forecasting. `before` is its schema without one.
 func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 	s := d.Schema
@@ -184,8 +174,10 @@ func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 	sparse := false
 	if s.History.Totals {
 		f.ids = f.seriesIDs(f.entityColumns(s.History.By[0]))
+		if err := f.setCancelled(d); err != nil {
+			return err
+		}
 		sparse = f.fitTotals(d)
-		f.warnOfCancelled(d)
 	} else if s.LabelColumn().Kind == schemas.Numeric {
 		f.warnOfAbsentZeros(d, f.set)
 	}

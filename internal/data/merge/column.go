@@ -19,6 +19,7 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	uses := preferring(c.uses, func(u use) bool { return u.Owner })
 	uses = preferring(uses, func(u use) bool { return u.Group })
 	uses = preferring(uses, func(u use) bool { return u.Session || u.Event || u.Search })
+	uses = preferring(uses, func(u use) bool { return u.Cancelled && !m.out.Baskets })
 	uses = preferring(uses, func(u use) bool { return c.entity && u.Entity })
 	// A draft in which the column is only a key ignores it as an input.
 	for _, u := range uses {
@@ -29,6 +30,9 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	uses = preferring(uses, func(u use) bool { return u.Kind != schemas.Key })
 	out = uses[0].Column
 	out.Name = c.names[0]
+	if out.Cancelled && !m.out.Baskets && m.out.History == nil { // after --history none
+		return out, false
+	}
 	if out.Of == "" { // a derived column is not read from files
 		out.Aliases = append([]string(nil), c.names[1:]...)
 	}

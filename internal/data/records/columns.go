@@ -75,6 +75,8 @@ func (l *Layout) roleOf(c *schemas.Column) role {
 		return identity
 	case c.Name == s.Label && !totals: // the label of totals is the quantity
 		return outcome
+	case c.Cancelled && totals:
+		return outcome
 	case l.events && !c.Session && !c.Event && !c.Search:
 		return detail
 	}

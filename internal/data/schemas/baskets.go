@@ -67,9 +67,9 @@ func (s *Schema) checkBaskets() error {
 			quantities++
 		}
 		switch {
-		case c.qualifiesPurchase() && !s.Baskets:
-			return columnError(i, fmt.Errorf("column %s: quantity and cancelled require baskets: true",
-				c.Name))
+		case c.Quantity && !s.Baskets, c.Cancelled && !s.Baskets && !HasTotals(s):
+			return columnError(i, fmt.Errorf("column %s: quantity and cancelled require baskets: true, "+
+				"or for cancelled a history with totals", c.Name))
 		case c.qualifiesPurchase() && c.Required:
 			return columnError(i, fmt.Errorf("column %s: a quantity or cancelled column cannot be "+
 				"required, because feedback has no value for it", c.Name))

@@ -155,8 +155,8 @@ type Column struct {
 	// Quantity marks the numeric column of a purchase log that holds the number of units. A row
 	// with a negative quantity cancels earlier units. The column is not a feature.
 	Quantity bool `json:"quantity,omitempty"`
-	// Cancelled marks a boolean column of a purchase log. A row in which it is true is not a
-	// purchase. The column is not a feature.
+	// Cancelled marks a boolean column of a purchase log, or of a schema with totals. A row in which
+	// it is true is neither a purchase nor demand. The column is not a feature.
 	Cancelled bool `json:"cancelled,omitempty"`
 	// Session marks the column of an event log that identifies a visit. It stores a hash of the id.
 	Session bool `json:"session,omitempty"`

@@ -75,6 +75,9 @@ func (b *Builder) Add(line schemas.Row) {
 	if value != 0 {
 		b.sales[step-t.first]++
 	}
+	if t.isCancelled(line) { // it still shows that the shop was open, and what was planned
+		value = 0
+	}
 	const maxValue = 1e30 // sums stay finite
 	t.points += s.totals.add(step, float32(min(max(value, -maxValue), maxValue)), sum)
 	for k, place := range t.plans {

@@ -14,6 +14,7 @@ type layout struct {
 	entities    [][]extent // the columns of each entry of History.By
 	plans       []int      // -1 for a column that the schema lacks
 	parts       []part
+	cancelled   []int
 }
 
 // extent locates the values of a column.
@@ -45,11 +46,18 @@ func layoutOf(s *schemas.Schema, h *schemas.History) layout {
 		l.plans = append(l.plans, extentOf(s, name).to-1)
 	}
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Part != "" {
+		switch c := &s.Columns[i]; {
+		case c.Part != "":
 			l.parts = append(l.parts, part{c, extentOf(s, c.Name).from})
+		case c.Cancelled:
+			l.cancelled = append(l.cancelled, extentOf(s, c.Name).from)
 		}
 	}
 	return l
+}
+
+func (l *layout) isCancelled(line schemas.Row) bool {
+	return slices.ContainsFunc(l.cancelled, func(at int) bool { return line[at] == 1 })
 }
 
 func timePlace(s *schemas.Schema) int { return extentOf(s, TimeColumn(s)).from }

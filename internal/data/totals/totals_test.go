@@ -316,3 +316,13 @@ func TestShrinkKeepsTheNewestTotals(t *testing.T) {
 		t.Errorf("%d bytes, level %v, warnings %s", table.Bytes(), level, warnings)
 	}
 }
+
+func TestCancelledLinesAreNoDemand(t *testing.T) {
+	s := schemas.WithoutHistoryColumns(jobOf(t, "1d", "7d", ""))
+	s.Columns = append(s.Columns, schemas.Column{Name: "void", Kind: schemas.Boolean, Cancelled: true})
+	table := Of(s, later, rowsOf(t, s, daily(0, 3, ",a,2,0,no", ",a,30,0,yes", ",a,1", ",b,5,0,yes")...))
+	active := table.Active(table.End() - 1)
+	if len(active) != 1 || table.Total(active[0], table.End()-1) != 3 {
+		t.Errorf("%d series; the shop's totals are %v, want 3 a day", len(active), table.shop)
+	}
+}

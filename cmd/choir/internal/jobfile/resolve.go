@@ -35,7 +35,7 @@ func (s *source) basis(schema *schemas.Schema) job.Basis {
 
 // stateProtocol records the protocol version that a job's nodes need.
 func stateProtocol(spec *choirv1.JobSpec) {
-	spec.Protocol = max(spec.Protocol, protocol.Floor)
+	spec.Protocol = max(spec.Protocol, protocol.Floor, state.SchemaNeeds(spec.Schema))
 	if settings, err := jobspec.Settings(spec); err == nil { // CheckSpec reports the error
 		spec.Protocol = max(spec.Protocol, jobspec.Needs(settings))
 	}

@@ -39,19 +39,41 @@ func describesOrder(words []string, keywords string) bool {
 		!slices.ContainsFunc(words, func(w string) bool { return !in(allowed, w) })
 }
 
+// orderStatuses lists the usual statuses of cancelled and of other orders, by language.
+var orderStatuses = []struct{ cancelled, other string }{
+	{"cancelled canceled returned voided refunded",
+		"paid delivered complete completed shipped fulfilled"},
+	{"wc-cancelled wc-refunded", "wc-completed wc-processing"},
+	{"storniert erstattet", "bezahlt versendet geliefert abgeschlossen"},
+	{"annulé annulée remboursé remboursée", "payé payée livré livrée expédié expédiée"},
+	{"cancelado cancelada reembolsado", "pagado entregado enviado entregue"},
+	{"annullato rimborsato", "pagato consegnato spedito"},
+	{"已取消 交易关闭 已关闭 已退款 退款成功 已退货", "已付款 已发货 已完成 交易成功"},
+}
+
 // CancelledStatuses returns the usual statuses of a cancelled order, in each language in which one
 // of the values is such a status. A later file may have a status that the values lack.
 func CancelledStatuses(values []string) (all []string) {
-	for _, language := range []string{
-		"cancelled canceled returned voided refunded", "wc-cancelled wc-refunded", "storniert erstattet",
-		"annulé annulée remboursé remboursée", "cancelado cancelada reembolsado",
-		"annullato rimborsato", "已取消 交易关闭 已关闭 已退款 退款成功 已退货",
-	} {
-		if slices.ContainsFunc(values, func(v string) bool { return in(language, strings.ToLower(v)) }) {
-			all = append(all, strings.Fields(language)...)
+	for _, language := range orderStatuses {
+		if anyValueIn(language.cancelled, values) {
+			all = append(all, strings.Fields(language.cancelled)...)
 		}
 	}
 	return all
+}
+
+// FutureCancellations is like CancelledStatuses for the values of orders that are not cancelled yet.
+func FutureCancellations(values []string) (all []string) {
+	for _, language := range orderStatuses {
+		if anyValueIn(language.other, values) {
+			all = append(all, strings.Fields(language.cancelled)...)
+		}
+	}
+	return all
+}
+
+func anyValueIn(list string, values []string) bool {
+	return slices.ContainsFunc(values, func(v string) bool { return in(list, strings.ToLower(v)) })
 }
 
 // SearchTerm reports whether a column's name says that it holds what a visitor searched for.
