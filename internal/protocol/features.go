@@ -237,4 +237,6 @@ const (
 	SurplusFromFloor Feature = V7
 	// CancelledLines lets a schema with totals have cancelled columns.
 	CancelledLines Feature = V7
+	// CountedLines adds the column key count.
+	CountedLines Feature = V7
 )

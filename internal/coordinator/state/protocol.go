@@ -399,7 +399,7 @@ func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		History struct{ Totals bool }
 		Columns []struct {
-			Cancelled bool
+			Cancelled, Count bool
 		}
 	}
 	needed := uint32(protocol.Oldest)
@@ -409,6 +409,7 @@ func SchemaNeeds(schema []byte) uint32 {
 	for _, c := range s.Columns {
 		needed = max(needed,
 			protocol.CancelledLines.NeededIf(c.Cancelled && s.History.Totals),
+			protocol.CountedLines.NeededIf(c.Count),
 		)
 	}
 	return needed

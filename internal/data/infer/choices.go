@@ -50,6 +50,7 @@ type role struct {
 	excluded bool // the caller ruled out the column as an input
 	public   bool // the caller declared the values public
 	kept     bool // the caller wants the column as an input
+	counted  bool // no file has the column; see countLines
 	event    eventRole
 }
 

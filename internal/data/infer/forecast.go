@@ -52,7 +52,7 @@ func (f *forecast) history(d *Draft) (h *schemas.History, err error) {
 		return nil, err
 	}
 	why := f.whyNoTotals(d.Schema, h.By, sorted[0])
-	if why != "" && (f.set == nil || f.step != f.set.Step) {
+	if why != "" && (f.set == nil || f.step != f.set.Step || d.Schema.LabelColumn().Count) {
 		return nil, usererr.WithHint(fmt.Errorf("--horizon requires time series, and the rows cannot be "+
 			"summed into any, because %s", why), "to predict an outcome of each row, omit --horizon and "+
 			"--step, and pass --label-delay")

@@ -65,3 +65,34 @@ func TestForecastsFindCancelledLines(t *testing.T) {
 		}
 	}
 }
+
+func TestSalesWithoutAQuantityAreCounted(t *testing.T) {
+	for header, want := range map[string]string{
+		"": "count", ",price": "count", ",terminal_id": "count", ",quantity": "quantity", ",pcs": "pcs",
+	} {
+		text := salesLines(header, func(i int) string {
+			if header == "" {
+				return ""
+			}
+			return fmt.Sprint(",", 2+i%3)
+		})
+		for _, files := range [][]string{{text}, {text, text}} {
+			s := draftForecast(t, "", files...)
+			if s.Label != want || s.LabelColumn().Count != (want == "count") || !schemas.HasTotals(s) {
+				t.Errorf("%q in %d files: %s", header, len(files), s.Encode())
+			}
+		}
+	}
+	s := draftForecast(t, "", salesLines("", func(int) string { return "" }))
+	for _, text := range []string{"sold_on,item\n2024-02-01,tea\n", `{"sold_on":"2024-02-01","item":"tea"}`} {
+		sum := 0.0
+		skipped, err := readers.Format("").Read(strings.NewReader(text), "f", s, readers.CSV{},
+			func(_ int, row schemas.Row) error {
+				sum += row[s.LabelPlace()]
+				return nil
+			})
+		if sum != 1 || err != nil || skipped.Absent != nil {
+			t.Errorf("%q counts as %v: %+v, %v", text, sum, skipped, err)
+		}
+	}
+}

@@ -19,6 +19,9 @@ func (f *forecast) fitTotals(d *Draft) (sparse bool) {
 			c.Keep = slices.Contains(schemas.EntityColumns(s, s.History.By[0]), c.Name)
 		}
 	}
+	if label.Count {
+		d.Notes[label.Name] = "each line counts as 1; to sum a column instead, name it with --label"
+	}
 	sums, steps := f.sum(s)
 	low, high, negative := 0.0, max(f.column(s.Label).all.high, 0), 0
 	for _, total := range sums {

@@ -151,6 +151,7 @@ func (c *collection) draft() (*Draft, error) {
 	c.match()
 	for _, step := range []func() error{
 		c.checkNames, c.chooseEventRoles, c.chooseGroup, c.inheritValues, c.markRoles, c.choosePeriods,
+		c.countLines,
 	} {
 		if err := step(); err != nil {
 			return nil, err

@@ -44,6 +44,7 @@ func (d *drafter) chooseLabel() (*profile, error) {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, p.name, err)
 	}
 	p.column.Pending = slices.Clone(d.choices.Pending)
+	p.column.Count = p.counted
 	return p, nil
 }
 

@@ -200,6 +200,7 @@ func (m *merger) combine(out *schemas.Column, u use) {
 	}
 	out.Max, out.Length = max(out.Max, u.Max), max(out.Length, u.Length)
 	out.Remarks = out.Remarks || u.Remarks
+	out.Count = out.Count || u.Count
 	out.Open, out.Inherit = out.Open || u.Open, out.Inherit || u.Inherit
 	out.Required, out.Shareable = out.Required && u.Required, out.Shareable && u.Shareable
 }

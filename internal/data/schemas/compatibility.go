@@ -106,6 +106,7 @@ func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone, c.NoneOf, c.Pending = nil, nil, "", nil, nil
 	c.Group, c.Entity, c.Inherit, c.Shareable = false, false, false, false
 	c.Remarks, c.Purchase = false, nil
+	c.Count = false
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
 	}

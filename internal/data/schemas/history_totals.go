@@ -76,6 +76,17 @@ func (s *Schema) completeTotals() {
 	}
 }
 
+// checkCount accepts a schema without a history, because a draft checks its files before it has one.
+func (s *Schema) checkCount() error {
+	for i, c := range s.Columns {
+		if c.Count && (c.Name != s.Label || c.Min > 1 || c.Max < 1 || s.History != nil && !HasTotals(s)) {
+			return columnError(i, fmt.Errorf("column %s: count requires the label of totals, with a range "+
+				"that includes 1", c.Name))
+		}
+	}
+	return nil
+}
+
 // checkTotals requires valid entities.
 func (s *Schema) checkTotals() error {
 	h, label := s.History, s.LabelColumn()

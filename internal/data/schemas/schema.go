@@ -158,6 +158,9 @@ type Column struct {
 	// Cancelled marks a boolean column of a purchase log, or of a schema with totals. A row in which
 	// it is true is neither a purchase nor demand. The column is not a feature.
 	Cancelled bool `json:"cancelled,omitempty"`
+	// Count marks the numeric label of totals whose files have no quantity. An absent or empty cell
+	// counts as 1.
+	Count bool `json:"count,omitempty"`
 	// Session marks the column of an event log that identifies a visit. It stores a hash of the id.
 	Session bool `json:"session,omitempty"`
 	// Event marks the category column of an event log that says what the visitor did.
@@ -291,7 +294,7 @@ func (s *Schema) Validate() error {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := cmp.Or(s.checkTextLabel(), s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
-		s.checkEvents(), s.checkBaskets()); err != nil {
+		s.checkEvents(), s.checkBaskets(), s.checkCount()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := s.checkSplitBy(); err != nil {
@@ -431,6 +434,7 @@ func (c *Column) checkFields() error {
 		{c.FromHistory, "fromHistory", []Kind{Numeric}},
 		{c.Quantity, "quantity", []Kind{Numeric}},
 		{c.Cancelled, "cancelled", []Kind{Boolean}},
+		{c.Count, "count", []Kind{Numeric}},
 		{c.Session, "session", []Kind{Key}},
 		{c.Event, "event", []Kind{Category}},
 		{c.Search, "search", []Kind{Text}},

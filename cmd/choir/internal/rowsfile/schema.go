@@ -86,6 +86,8 @@ func ColumnValues(c *schemas.Column) string {
 		return ColumnValues(&plain) + "; identifies the row's group"
 	case c.Quantity && !c.Key:
 		return "units bought; a negative number cancels earlier units"
+	case c.Count:
+		return fmt.Sprintf("1 for each line; totals from %v to %v", c.Min, c.Max)
 	case c.Cancelled:
 		return strings.TrimPrefix(schemas.Derivation(c)+"; marks cancelled rows", "; ")
 	case c.Duration != "":

@@ -19,6 +19,11 @@ const (
 // Quantity reports whether a column's name says that it holds the number of units bought.
 func Quantity(name string) bool { return describesOrder(split(name), quantities) }
 
+// Price reports whether a column's name says that it holds a price, or a part of one.
+func Price(name string) bool {
+	return anyIn("price cost fee tax discount total preis prix precio preço prezzo 单价 价格", split(name))
+}
+
 // Description reports whether a column's name says that it describes a line of an order.
 func Description(name string) bool { return describesOrder(split(name), descriptions) }
 

@@ -105,9 +105,13 @@ func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []
 		return f.checkInputs(has, unknown, header)
 	}
 	found := slices.Contains(has, true)
+	uncounted := f.isCount(f.label) && !has[f.label]
 	has[f.label] = has[f.label] || config.Unlabelled
 	if config.keepWaiting { // only such a caller sees all the rows that history features need
 		lacks = historyToCompute(s, has)
+	}
+	if uncounted {
+		lacks = append(lacks, f.label)
 	}
 	for _, k := range lacks {
 		has[k] = true

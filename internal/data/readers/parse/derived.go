@@ -76,6 +76,11 @@ func (f *tableReader) findDurations() {
 	}
 }
 
+// isCount reports whether column k counts the lines. A row that is to be scored has no count.
+func (f *rowReader) isCount(k int) bool {
+	return f.schema.Columns[k].Count && f.fields.config.scoring == nil
+}
+
 // setAbsent handles a column that a JSON object lacks. This is the same as an empty cell, except
 // that a label with Filled is unknown rather than false.
 func (f *rowReader) setAbsent(row schemas.Row, k int) error {

@@ -336,6 +336,10 @@ func (f *rowReader) countLabel(value float64, err error) error {
 
 // setText reads one column of a row from the text of a field.
 func (f *rowReader) setText(row schemas.Row, k int, text string) error {
+	if f.isCount(k) && strings.TrimSpace(text) == "" {
+		row[f.places[k]] = 1
+		return nil
+	}
 	if k == f.label && f.fields.config.Unlabelled && strings.TrimSpace(text) == "" &&
 		!f.schema.Columns[k].Filled || f.fields.config.scoring.skips(k) {
 		return nil
