@@ -47,6 +47,19 @@ func (f *forecast) keepKnownInputs(d *Draft, sparse bool) {
 	}
 }
 
+// dropUnsummable leaves out the inputs that totals cannot use, and admits the lines of guests.
+func dropUnsummable(d *Draft) {
+	d.Schema.Columns = slices.Clone(d.Schema.Columns)
+	for _, c := range slices.Clone(d.Schema.Columns) {
+		switch {
+		case c.Kind == schemas.Text, c.Kind == schemas.Sequence:
+			d.dropInput(c.Name, "totals cannot use a text or a list")
+		case c.Owner:
+			d.Schema.Columns[schemas.ColumnIndex(d.Schema, c.Name)].Required = false
+		}
+	}
+}
+
 // dropInput is like Exclude, and also withdraws all messages about the column.
 func (d *Draft) dropInput(name, why string) {
 	Exclude(d, name, why)

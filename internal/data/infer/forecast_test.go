@@ -1,7 +1,9 @@
 package infer
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -95,4 +97,67 @@ func TestSalesWithoutAQuantityAreCounted(t *testing.T) {
 			t.Errorf("%q counts as %v: %+v, %v", text, sum, skipped, err)
 		}
 	}
+}
+
+func TestTotalsLeaveOutTexts(t *testing.T) {
+	s := draftForecast(t, "quantity", salesLines(",quantity,tax_name", func(i int) string {
+		if i%20 != 0 {
+			return ",2,"
+		}
+		return fmt.Sprintf(",1,North District %d County Tax 0.25%%", i)
+	}))
+	if !slices.Contains(s.Ignore, "tax_name") {
+		t.Errorf("%s", s.Encode())
+	}
+}
+
+// A draft may refuse its flags, but never a schema that it has made itself.
+func FuzzDraftOfSales(f *testing.F) {
+	names := strings.Fields(`quantity price customer_id order_id line_id status cancelled_at note tags
+		store email discount shipped_at hour x`)
+	pools := [][]string{{""}, {"1"}, {"1", "2", "3"}, {"-1", "0", "2.5"}, {"paid", "cancelled"},
+		{"yes", "no"}, {"%d"}, {"c%d"}, {"u%d@example.org"}, {"please leave parcel %d at the door"},
+		{"3 4 %d"}, {"2024-03-01", "2024-03-05"}, {"16:30", "09:00"}, {"26:48:40", "01:00:00"}}
+	for seed := range uint64(40) {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, seed uint64) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		header := ""
+		var columns []func(i int) string
+		for _, k := range r.Perm(len(names))[:r.IntN(5)] {
+			header += "," + names[k]
+			pool := pools[r.IntN(len(pools))]
+			every := []int{1, 1, 2, 30}[r.IntN(4)]
+			ids := []int{3, 40, 1000}[r.IntN(3)]
+			columns = append(columns, func(i int) string {
+				if i%every != 0 {
+					return ""
+				}
+				return strings.Replace(pool[r.IntN(len(pool))], "%d", fmt.Sprint(100+i%ids), 1)
+			})
+		}
+		text := salesLines(header, func(i int) (cells string) {
+			for _, cell := range columns {
+				cells += "," + cell(i)
+			}
+			return cells
+		})
+		for _, choices := range []Choices{{}, {Baskets: true}, {History: []string{"item"}, Horizon: "7d"},
+			{History: []string{"node"}, Step: "7d"}, {History: []string{"item"}, LabelDelay: "2d"}} {
+			d, err := FromOneFile(readers.FormatCSV, File{Name: "f.csv", Reader: strings.NewReader(text)},
+				JointOptions{Choices: choices})
+			if err == nil {
+				_, err = readers.FormatCSV.Read(strings.NewReader(text), "f.csv", d.Schema,
+					readers.StreamBaskets(d.How), func(int, schemas.Row) error { return nil })
+				err = errors.Join(err, d.Schema.Validate())
+			} else if text := err.Error(); !strings.Contains(text, "schema f:") &&
+				!strings.HasPrefix(text, "--history: f.csv") {
+				continue
+			}
+			if err != nil {
+				t.Errorf("%+v: %v\n%.400s", choices, err, text)
+			}
+		}
+	})
 }

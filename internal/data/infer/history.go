@@ -248,6 +248,9 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 		}
 		h.By[i] = cmp.Or(strings.Join(names, "+"), entity)
 	}
+	if h.Totals {
+		dropUnsummable(d)
+	}
 	d.numbers = slices.DeleteFunc(c.rankNumbers(d.Schema),
 		func(name string) bool { return h.Totals || h.Horizon != "" && !c.column(name).all.kept })
 	d.Schema.History, h.Number = h, cmp.Or(d.numbers...)
