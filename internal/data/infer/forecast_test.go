@@ -161,3 +161,19 @@ func FuzzDraftOfSales(f *testing.F) {
 		}
 	})
 }
+
+func TestAMeansOfPaymentIsNoPerson(t *testing.T) {
+	for values, listed := range map[string]bool{"card|cash|Apple Pay": true, "anna|ben|carl": false} {
+		text := salesLines(",paid_by,back", func(i int) string {
+			return fmt.Sprintf(",%s,%t", strings.Split(values, "|")[i%3], i%5 == 0)
+		})
+		d, err := FromReader(readers.FormatCSV, strings.NewReader(text), "f.csv", readers.CSV{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		k := schemas.ColumnIndex(d.Schema, "paid_by")
+		if got := k >= 0 && len(d.Schema.Columns[k].Categories) == 3; got != listed {
+			t.Errorf("%s: %s", values, d.Schema.Encode())
+		}
+	}
+}

@@ -33,6 +33,10 @@ const (
 // inferKind infers the column's kind, or marks the column as ignored.
 func (p *profile) inferKind(rows int) {
 	p.column = schemas.Column{Name: p.name}
+	// In a name such as paid_by, "by" may introduce a means instead of a person.
+	if p.header.Staff && shareOf(p.distinct(fewIDs), coltype.Means) > .5 {
+		p.header = coltype.Header{}
+	}
 	switch {
 	case p.unusable != "":
 		p.ignored = p.unusable

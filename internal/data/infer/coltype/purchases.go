@@ -81,6 +81,16 @@ func anyValueIn(list string, values []string) bool {
 	return slices.ContainsFunc(values, func(v string) bool { return in(list, strings.ToLower(v)) })
 }
 
+// Means reports whether a value names a way to pay, to deliver or to get in touch.
+func Means(value string) bool {
+	return anyIn(`card cash cheque check credit debit transfer bank invoice voucher coupon wallet
+		paypal pay alipay wechat klarna stripe visa mastercard amex sepa upi pix
+		air sea road rail truck ship post courier pickup dhl ups fedex dpd
+		email mail phone sms chat web app online
+		bar karte rechnung carte espèces tarjeta efectivo 现金 微信 支付宝 银行卡`,
+		strings.FieldsFunc(strings.ToLower(value), func(r rune) bool { return strings.ContainsRune(" _-", r) }))
+}
+
 // SearchTerm reports whether a column's name says that it holds what a visitor searched for.
 func SearchTerm(name string) bool {
 	const terms = "query search term terms keyword keywords suchbegriff recherche búsqueda"
