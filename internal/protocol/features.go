@@ -239,4 +239,6 @@ const (
 	CancelledLines Feature = V7
 	// CountedLines adds the column key count.
 	CountedLines Feature = V7
+	// DeepImages adds the column key bits.
+	DeepImages Feature = V7
 )

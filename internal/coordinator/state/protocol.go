@@ -400,6 +400,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		History struct{ Totals bool }
 		Columns []struct {
 			Cancelled, Count bool
+			Bits             int
 		}
 	}
 	needed := uint32(protocol.Oldest)
@@ -410,6 +411,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		needed = max(needed,
 			protocol.CancelledLines.NeededIf(c.Cancelled && s.History.Totals),
 			protocol.CountedLines.NeededIf(c.Count),
+			protocol.DeepImages.NeededIf(c.Bits != 0),
 		)
 	}
 	return needed

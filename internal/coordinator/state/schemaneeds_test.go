@@ -12,6 +12,7 @@ func TestSchemaKeysOfVersion7(t *testing.T) {
 		`{"history":{"totals":true},"columns":[{"name":"cancelled"}]}`: protocol.Oldest,
 		`{"history":{"totals":true},"columns":[{"cancelled":true}]}`:   protocol.V7,
 		`{"columns":[{"count":true}]}`:                                 protocol.V7,
+		`{"columns":[{"bits":12}]}`:                                    protocol.V7,
 	} {
 		if got := SchemaNeeds([]byte(schema)); got != want {
 			t.Errorf("%s needs version %d, want %d", schema, got, want)

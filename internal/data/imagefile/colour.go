@@ -55,9 +55,13 @@ func lineReader(m image.Image) func(y int, rgb []byte) {
 
 // lineReader16 is like lineReader for an image with 16-bit samples.
 func lineReader16(m image.Image) func(y int, rgb []uint16) {
+	at := m.(image.RGBA64Image).RGBA64At
+	if m, ok := m.(*image.NRGBA64); ok { // its RGBA64At would multiply by alpha
+		at = func(x, y int) color.RGBA64 { return color.RGBA64(m.NRGBA64At(x, y)) }
+	}
 	return func(y int, rgb []uint16) {
 		for x := range len(rgb) / 3 {
-			c := color.NRGBA64Model.Convert(m.At(x, y)).(color.NRGBA64)
+			c := at(x, y)
 			rgb[3*x], rgb[3*x+1], rgb[3*x+2] = c.R, c.G, c.B
 		}
 	}

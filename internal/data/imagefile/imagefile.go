@@ -147,14 +147,19 @@ func (f *File) damaged(err error) error {
 		format, err)
 }
 
-// Memory returns an upper bound on the bytes that Decode allocates.
+// Memory returns an upper bound on the bytes that Decode or DecodeDeep allocates.
 func (f *File) Memory(to Size) int64 {
 	// JPEG rounds the width and height up to whole blocks, so add one block to each. `tables` is a
 	// fixed overhead in bytes.
 	const block, tables = 32, 1 << 20
 	w, h := int64(f.config.Width+block), int64(f.config.Height+block)
 	narrowed := h * int64(max(to.Width, to.Height)*to.Channels)
-	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Values()) + 64*(w+h) + tables
+	resized := narrowed + 2*int64(to.Values())
+	if f.Has16Bits() {
+		resized *= 2
+	}
+	deep := 2 * int64(to.Values())
+	return w*h*f.pixelBytes() + resized + deep + 64*(w+h) + tables
 }
 
 // Fits returns an error if Decode may need more than `room` bytes of memory.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"image"
+	"image/color"
 	"image/png"
 	"strings"
 )
@@ -48,6 +49,44 @@ func Text(pixels []byte, size Size) string {
 		}
 		m = rgba
 	}
+	return encode(m)
+}
+
+// Text16 is like Text for 16-bit samples.
+func Text16(samples []uint16, size Size) string {
+	bounds := image.Rect(0, 0, size.Width, size.Height)
+	if size.Channels == 1 {
+		m := image.NewGray16(bounds)
+		for i, s := range samples {
+			m.SetGray16(i%size.Width, i/size.Width, color.Gray16{Y: s})
+		}
+		return encode(m)
+	}
+	m := image.NewRGBA64(bounds)
+	for i := range size.Width * size.Height {
+		rgb := samples[3*i:]
+		m.SetRGBA64(i%size.Width, i/size.Width, color.RGBA64{R: rgb[0], G: rgb[1], B: rgb[2], A: 0xffff})
+	}
+	return encode(m)
+}
+
+// Resized returns the file as a base64 PNG file of the given size, with all its bits.
+func (f *File) Resized(to Size) (string, error) {
+	if f.Has16Bits() {
+		samples, err := f.Decode16(to)
+		if err != nil {
+			return "", err
+		}
+		return Text16(samples, to), nil
+	}
+	pixels, err := f.Decode(to)
+	if err != nil {
+		return "", err
+	}
+	return Text(pixels, to), nil
+}
+
+func encode(m image.Image) string {
 	var file bytes.Buffer
 	if err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&file, m); err != nil {
 		panic(err) // encoding a non-empty image cannot fail

@@ -62,6 +62,8 @@ func describe(c *schemas.Column) string {
 		return "a listed id"
 	case c.Kind == schemas.ID:
 		return "a numeric id"
+	case c.Bits != 0:
+		return fmt.Sprintf("an image of shape %v with bits: %d", c.Shape, c.Bits)
 	case c.Kind == schemas.Image:
 		return fmt.Sprint("an image of shape ", c.Shape)
 	case c.Since != "":

@@ -3,8 +3,6 @@ package readers_test
 import (
 	"encoding/base64"
 	"fmt"
-	"image"
-	"image/png"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -137,16 +135,47 @@ func TestImagesInAllForms(t *testing.T) {
 	}
 }
 
-func TestATableWarnsOfSixteenBitImages(t *testing.T) {
-	bounds := image.Rect(0, 0, 7, 5)
-	for want, m := range []image.Image{image.NewGray(bounds), image.NewGray16(bounds)} {
-		var file strings.Builder
-		_ = png.Encode(&file, m)
-		dir := folderOf(t, map[string]string{"cat/1.png": file.String(), "dog/2.png": file.String()})
-		rows, skipped, err := rowsAt(dir, petSchema([]int{5, 7}), readers.CSV{})
-		got := strings.Count(fmt.Sprint(skipped.Warnings), "upper 8 bits")
-		if len(rows) != 2 || got != want {
-			t.Errorf("%T: %d rows, warnings %q, %v", m, len(rows), skipped.Warnings, err)
+func TestImagesKeepSixteenBits(t *testing.T) {
+	for _, shape := range [][]int{{2, 6}, {2, 2, 3}} {
+		size := imagefile.SizeOf(shape)
+		samples := []uint16{0, 1, 2, 255, 256, 300, 460, 511, 512, 1000, 1022, 1023}
+		deep := imagefile.Text16(samples, size)
+		white := imagefile.Text(slices.Repeat([]byte{255}, len(samples)), size)
+		dir := folderOf(t, map[string]string{"cat/1.png": "png " + deep, "dog/2.png": "png " + white})
+		bits := imagefile.FolderDepth(os.DirFS(dir))
+		s := petSchema(shape, schemas.Column{Name: "image", Kind: schemas.Image, Bits: bits})
+		rows, skipped, err := rowsAt(dir, s, readers.CSV{})
+		if bits != 10 || err != nil || skipped.Warnings != nil {
+			t.Fatalf("%d bits, warnings %q, %v", bits, skipped.Warnings, err)
+		}
+		stats, err := schemas.NewStatistics(s, schemas.Collect(s, rows))
+		if err != nil {
+			t.Fatal(err)
+		}
+		x, _ := stats.Matrix(rows)
+		for i, want := range append(samples, slices.Repeat([]uint16{1023}, len(samples))...) {
+			if got := uint16(x[i]*1023 + .5); got != want {
+				t.Errorf("%v: sample %d is %d, want %d", shape, i, got, want)
+			}
+		}
+		if schemas.ImageText(&s.Columns[0], rows[0][:s.LabelPlace()]) != deep {
+			t.Errorf("%v: the stored image differs from its file", shape)
+		}
+
+		if _, _, err := rowsAt(dir, petSchema(shape), readers.CSV{}); err == nil ||
+			!strings.Contains(err.Error(), "bits: 10") {
+			t.Errorf("%v: 8 bits of dark images: %v", shape, err)
+		}
+		samples[0] = 40_000
+		dir = folderOf(t, map[string]string{"cat/1.png": "png " + imagefile.Text16(samples, size),
+			"dog/2.png": "png " + deep})
+		if _, _, err := rowsAt(dir, s, readers.CSV{}); err == nil ||
+			!strings.Contains(err.Error(), "bits: 16") {
+			t.Errorf("%v: an image above white: %v", shape, err)
+		}
+		if rows, _, err := rowsAt(dir, petSchema(shape), readers.CSV{}); err != nil ||
+			rows[0][0] != 40_000>>8 {
+			t.Errorf("%v: 8 bits of bright images: %v, %v", shape, rows, err)
 		}
 	}
 }

@@ -3,8 +3,6 @@ package schemas
 import (
 	"cmp"
 	"strconv"
-
-	"choir.example/internal/data/imagefile"
 )
 
 // Groups returns, for each category, boolean and id column, the group number of every row. The map
@@ -49,7 +47,7 @@ func (c *Column) text(values []float64) string {
 	case Sequence:
 		return sequenceText(values)
 	case Image:
-		return imagefile.PackedText(values, imagefile.SizeOf(c.Shape))
+		return ImageText(c, values)
 	}
 	x := values[0]
 	switch {

@@ -35,7 +35,7 @@ func (s *Schema) ImageInput() string {
 // SetImage decodes an image file into a row. The schema must have an ImageInput. In numeric pixel
 // columns, black becomes the column's Min and white its Max.
 func SetImage(s *Schema, row Row, f *imagefile.File) error {
-	pixels, err := f.Decode(imagefile.SizeOf(s.Image))
+	pixels, err := s.decodeImage(f)
 	if err != nil {
 		return err
 	}
@@ -50,6 +50,40 @@ func SetImage(s *Schema, row Row, f *imagefile.File) error {
 		row = row[c.values():]
 	}
 	return nil
+}
+
+func (s *Schema) decodeImage(f *imagefile.File) ([]byte, error) {
+	if bits := ImageBits(s); bits > 8 {
+		return f.DecodeDeep(imagefile.SizeOf(s.Image), bits)
+	}
+	return f.Decode(imagefile.SizeOf(s.Image))
+}
+
+// ImageBits returns the number of bits per sample that a schema keeps of an image file.
+func ImageBits(s *Schema) int {
+	if c := s.imageColumn(); c != nil && c.Bits != 0 {
+		return c.Bits
+	}
+	return 8
+}
+
+// imageBytes returns the size of an image column's pixels before they are packed.
+func (c *Column) imageBytes() int {
+	if c.Bits != 0 {
+		return 2 * pixelsOf(c.Shape)
+	}
+	return pixelsOf(c.Shape)
+}
+
+// ImageText returns the values of an image column as a base64 PNG file, which reads back exactly.
+func ImageText(c *Column, values []float64) string {
+	size := imagefile.SizeOf(c.Shape)
+	if c.Bits == 0 {
+		return imagefile.PackedText(values, size)
+	}
+	samples := make([]uint16, size.Values())
+	imagefile.UnpackDeep(values, samples, 1)
+	return imagefile.Text16(samples, size)
 }
 
 // readImages decodes the images of a prediction request into rows. For each column i that the
@@ -84,10 +118,14 @@ var errImage = errors.New("the image is missing; expected a PNG or JPEG file, or
 
 // checkPixels returns an error if the values are not valid packed pixels.
 func (c *Column) checkPixels(values []float64) error {
-	left := pixelsOf(c.Shape)
+	left := c.imageBytes()
+	var unused uint64 // the bits above white in each of a value's three samples
+	if c.Bits != 0 {
+		unused = uint64(0xffff-imagefile.White(c.Bits)) * 0x0001_0001_0001
+	}
 	for _, x := range values {
 		limit := float64(uint64(1) << (8 * min(left, imagefile.Packed)))
-		if math.Signbit(x) || !(x < limit) || x != math.Trunc(x) {
+		if math.Signbit(x) || !(x < limit) || x != math.Trunc(x) || uint64(x)&unused != 0 {
 			return errors.New("the values are not valid image pixels")
 		}
 		left -= imagefile.Packed
@@ -100,6 +138,12 @@ func (c *Column) checkPixels(values []float64) error {
 // image stored as one numeric column per pixel.
 func (c *Column) imageFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
-		imagefile.Unpack(row[from:from+c.values()], x[k*width:][:pixelsOf(c.Shape)], 1./255)
+		values := row[from : from+c.values()]
+		into := x[k*width:][:pixelsOf(c.Shape)]
+		if c.Bits == 0 {
+			imagefile.Unpack(values, into, 1./255)
+		} else {
+			imagefile.UnpackDeep(values, into, 1/float32(imagefile.White(c.Bits)))
+		}
 	}
 }

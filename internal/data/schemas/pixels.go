@@ -142,6 +142,11 @@ func (s *Schema) checkImageColumn(c *Column) error {
 		return fmt.Errorf("column %s must have shape %v and required: true; omit both settings to use "+
 			"these defaults",
 			c.Name, s.Image)
+	case c.Bits != 0 && (c.Bits < 9 || c.Bits > 16):
+		return fmt.Errorf("column %s: bits is %d; expected 9 to 16, or no such key for 8", c.Name, c.Bits)
+	case c.imageBytes() > maxImageValues:
+		return fmt.Errorf("image %v has %d values; with bits, expected at most %d", s.Image,
+			pixelsOf(s.Image), maxImageValues/2)
 	case channels != 1 && channels != 3:
 		return fmt.Errorf("image %v has %d channels; expected 1 or 3 channels, as the last dimension",
 			s.Image, channels)

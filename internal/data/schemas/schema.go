@@ -114,6 +114,9 @@ type Column struct {
 	Key bool `json:"key,omitempty"`
 	// Shape is the shape of an image column. It must equal Schema.Image.
 	Shape []int `json:"shape,omitempty"`
+	// Bits makes an image column store 16 bits per sample. It is the number of bits that the images
+	// use, from 9 to 16, and so defines white. Without it, the column stores 8 bits.
+	Bits int `json:"bits,omitempty"`
 	// Aliases lists other names that the column may have in files.
 	Aliases []string `json:"aliases,omitempty"`
 	// Zone is the time zone of a time column, as a name or an offset such as +08:00. The hour,
@@ -423,7 +426,7 @@ func (c *Column) checkFields() error {
 			"buckets, words, characters or seed", []Kind{Text}},
 		{c.Keep && !c.Entity || c.Encoder != "" || c.Digest != "" || c.Dim != 0,
 			"keep, encoder, digest or dim", []Kind{Text}},
-		{c.Shape != nil, "shape", []Kind{Image}},
+		{c.Shape != nil || c.Bits != 0, "shape or bits", []Kind{Image}},
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
 		{c.Zone != "", "zone", []Kind{Time}},
@@ -548,7 +551,7 @@ func (c *Column) values() int {
 		}
 		return keyValues
 	case Image:
-		return (pixelsOf(c.Shape) + imagefile.Packed - 1) / imagefile.Packed
+		return (c.imageBytes() + imagefile.Packed - 1) / imagefile.Packed
 	}
 	return 1
 }

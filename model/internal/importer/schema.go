@@ -150,7 +150,7 @@ func pixelRange(s *schemas.Schema) (low, span float32, err error) {
 	}
 	// The schema has no numeric pixel columns, so a single column holds the whole image.
 	if first == nil {
-		return 0, 255, nil
+		return 0, float32(int(1)<<schemas.ImageBits(s) - 1), nil
 	}
 	return float32(first.Min), float32(first.Max - first.Min), nil
 }

@@ -166,16 +166,14 @@ func imageText(path string, shape []int) (string, error) {
 		return "", err
 	}
 	f, err := imagefile.Open(b)
+	text := string(b)
 	if err == nil && shape != nil {
-		b, err = f.Decode(imagefile.SizeOf(shape))
+		text, err = f.Resized(imagefile.SizeOf(shape))
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
-	case shape == nil:
-		return string(b), nil
 	}
-	return imagefile.Text(b, imagefile.SizeOf(shape)), nil
+	return text, nil
 }
 
 // DraftFolder returns the text of a schema file for a directory that has one subdirectory of images
@@ -207,6 +205,10 @@ func DraftFolder(t *cli.Terminal, path, label string, public bool) ([]byte, erro
 	w.line("label: ", label, "")
 	w.line("grow: ", true, "accept new classes on import; the new class names stay on the node")
 	w.line("columns:", nil, "")
+	if bits := imagefile.FolderDepth(os.DirFS(path)); bits != 0 {
+		w.line("  - ", schemas.Column{Name: "image", Kind: schemas.Image, Bits: bits},
+			fmt.Sprintf("the 16-bit images use %d bits, so %d is white", bits, imagefile.White(bits)))
+	}
 	w.line("  - ", class, note)
 	w.line("  # - ", schemas.Column{Name: "file", Key: true},
 		"uncomment this key column so that later imports add only new files")

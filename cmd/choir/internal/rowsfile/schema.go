@@ -112,6 +112,8 @@ func ColumnValues(c *schemas.Column) string {
 		return fmt.Sprintf("%d ids: %s", len(c.Categories), joinFirst(c.Categories))
 	case c.Kind == schemas.Numeric, c.Kind == schemas.ID:
 		return fmt.Sprintf("%v to %v", c.Min, c.Max)
+	case c.Bits != 0:
+		return fmt.Sprintf("%v, %d bits", c.Shape, c.Bits)
 	case c.Kind == schemas.Image:
 		return fmt.Sprint(c.Shape)
 	case c.Kind == schemas.Text && c.Encoder != "":

@@ -37,7 +37,7 @@ type fieldParser struct {
 	growth      *growth.Growth
 	lastEmpty   bool // true if the most recently parsed field was empty
 	lastGuest   bool // true if it had a marker such as NA instead of a string id
-	saw16Bits   bool // true if any image was a 16-bit PNG
+	imageDepth  int  // see noteDepth
 	sawPositive bool // true if any row's label equalled Config.Positive
 	// `yes` and `no` are the words that the file uses for true and false in a boolean label. `yes`
 	// is Config.Positive, and `no` is the first other label value in the file.
@@ -290,9 +290,6 @@ func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
 				"categories and are treated as missing; add the frequent values to the schema",
 				s.Columns[i].Name, unlisted, values))
 		}
-	}
-	if f.saw16Bits {
-		all = append(all, depthWarning)
 	}
 	return append(all, f.times.warnings(time.Now())...)
 }

@@ -6,19 +6,16 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"choir.example/internal/data/imagefile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 )
 
 // maxImageRow is the maximum size in bytes of a row that may contain a base64-encoded image.
 const maxImageRow = 8 << 20
-
-// depthWarning explains what a table does with 16-bit PNGs.
-const depthWarning = "tables and models keep only the upper 8 bits of a 16-bit PNG, so images that " +
-	"use only the lower 10 or 12 bits become nearly black; brighten copies of such images for both " +
-	"training and prediction, for 10 bits with: magick mogrify -evaluate multiply 64 -depth 8 FILE"
 
 // rowLimit returns the maximum size in bytes of a line in a file with the schema s, which may be
 // nil.
@@ -46,13 +43,44 @@ func (f *rowReader) setImage(row schemas.Row, text string) error {
 		err = file.Fits(imagefile.SizeOf(f.schema.Image), config.room().Bytes())
 	}
 	if err == nil {
-		f.fields.saw16Bits = f.fields.saw16Bits || file.Has16Bits()
 		err = schemas.SetImage(f.schema, row, file)
+	}
+	if err == nil {
+		err = f.noteDepth(file)
 	}
 	if err != nil && named {
 		err = fmt.Errorf("%.200q: %w", text, err)
 	}
 	return f.columnError(f.schema.ImageInput(), err)
+}
+
+// maxDarkDepth is the largest depth of which the upper 8 of 16 bits leave a nearly black image.
+const maxDarkDepth = 12
+
+// noteDepth tracks the depth of the 16-bit images that a schema reduces to 8 bits.
+func (f *rowReader) noteDepth(file *imagefile.File) error {
+	if !file.Has16Bits() || f.fields.imageDepth > maxDarkDepth || schemas.ImageBits(f.schema) > 8 ||
+		f.fields.config.scoring != nil {
+		return nil
+	}
+	samples, err := file.Decode16(imagefile.SizeOf(f.schema.Image))
+	if err == nil {
+		f.fields.imageDepth = max(f.fields.imageDepth, imagefile.Depth(slices.Max(samples)))
+	}
+	return err
+}
+
+// checkDepth rejects a file whose 16-bit images have all lost most of their bits.
+func (f *rowReader) checkDepth() []validate.Warning {
+	depth := f.fields.imageDepth
+	if depth == 0 || depth > maxDarkDepth {
+		return nil
+	}
+	return []validate.Warning{{Kind: validate.Scale, Level: validate.Certain,
+		Message: fmt.Sprintf("the 16-bit images use only their lower %d bits, but the schema keeps the "+
+			"upper 8, which makes them nearly black", depth),
+		Hint: fmt.Sprintf("use a new table whose schema has the column {name: %s, kind: image, bits: %d}",
+			f.schema.ImageInput(), depth)}}
 }
 
 // openImage opens the image file at a relative path, which may use Windows backslashes.

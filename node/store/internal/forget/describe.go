@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/data/imagefile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 )
@@ -61,7 +60,7 @@ func (d *Describer) Values(row schemas.Row) map[string]any {
 			values[c.Name] = list
 		case c.Kind == schemas.Image:
 			values[c.Name] = "data:image/png;base64," +
-				imagefile.PackedText(row[c.from:c.to], imagefile.SizeOf(c.Shape))
+				schemas.ImageText(c.Column, row[c.from:c.to])
 		case c.Kind == schemas.Key && schemas.KeptID(row[c.from:c.to]) != "":
 			values[c.Name] = schemas.KeptID(row[c.from:c.to])
 		case c.Kind == schemas.Key && !math.IsNaN(x):

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/data/imagefile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/eval"
@@ -70,7 +69,7 @@ func requestValue(s *schemas.Schema, c *schemas.Column, own []float64) any {
 	case schemas.Time:
 		return time.Unix(int64(x), 0).UTC().Format(time.RFC3339)
 	case schemas.Image:
-		return imagefile.PackedText(own, imagefile.SizeOf(s.Image))
+		return schemas.ImageText(c, own)
 	case schemas.Text:
 		if text := textvalue.TextOf(own); text != "" {
 			return text
