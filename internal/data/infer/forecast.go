@@ -63,6 +63,13 @@ func (f *forecast) history(d *Draft) (h *schemas.History, err error) {
 		d.Remarks = append(d.Remarks, "absent and empty values of "+d.Schema.Label+" count as unknown, "+
 			"so the model has no totals and no --next; if they mean 0, pass --step "+h.Step)
 	}
+	if !h.Totals && d.Schema.LabelColumn().Kind == schemas.Numeric {
+		entity := f.seriesEntity(d.Schema, f.set)
+		if h.By = f.withSeries(h.By, entity); len(h.By) > schemas.MaxEntities {
+			return nil, usererr.Usage("--history lacks "+entity+", which identifies a series",
+				"put it in the place of another entity")
+		}
+	}
 	h.Horizon, err = series.Horizon(cmp.Or(ch.Horizon, "1"), f.step)
 	if err == nil && len(f.times) >= d.Rows { // a huge file's later times are not recorded
 		err = checkHorizon(h, sorted)
@@ -159,7 +166,7 @@ func (f *forecast) hasUnknownSteps(label *sharedColumn) bool {
 	p := label.all
 	empty := 100*p.missing(len(f.times)) > len(f.times)
 	gaps := empty || f.set.Absent > .01 && f.set.Absent <= maxAbsent
-	return f.choices.Horizon == "" && empty || gaps && p.low > max(p.high/5, 3)
+	return f.choices.Horizon == "" && empty || gaps && p.isFarFromZero()
 }
 
 // finish adapts a draft that has its history to forecasting. `before` is its schema without one.
@@ -179,7 +186,9 @@ func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 		}
 		sparse = f.fitTotals(d)
 	} else if s.LabelColumn().Kind == schemas.Numeric {
-		f.warnOfAbsentZeros(d, f.set)
+		if err := f.checkAbsentSteps(s); err != nil {
+			return err
+		}
 	}
 	if !f.areRegularOrders(s, s.History.By) {
 		f.keepKnownInputs(d, sparse)

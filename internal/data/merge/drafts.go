@@ -84,6 +84,9 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 		}
 	}
 	m.mergeTotals()
+	if m.conflicts != nil {
+		return nil, nil, errors.Join(m.conflicts...)
+	}
 	m.chooseNumber()
 	m.mergeSplitBy()
 	fitHistories(m.out)

@@ -28,14 +28,20 @@ func (m *merger) mergeTotals() {
 		}
 	}
 	if err := s.Validate(); err != nil && !schemas.HasLines(&s) { // lines are no series without totals
-		m.warn("the schema has no totals, unlike %s: %v", summed[0].Name, err)
+		m.conflict("%s has totals, but the merged schema cannot: %v; draft again with the same --step, "+
+			"--history and --label-delay", summed[0].Name, err)
 		return
 	}
 	*m.out = s
 	for _, d := range m.drafts {
-		if !schemas.HasTotals(d.Schema) || m.History == nil && !m.isSeriesOf(d, h.By[0]) {
-			m.warn("%s has other totals or none; all parties sum their rows by %s, and a step without "+
-				"rows counts as 0", d.Name, h.By[0])
+		switch {
+		case !schemas.IsForecast(d.Schema): // it says nothing about absent steps
+		case !schemas.HasTotals(d.Schema):
+			m.conflict("a step without rows counts as 0 in %s, but as unknown in %s; draft again with the "+
+				"same --step", summed[0].Name, d.Name)
+		case m.History == nil && !m.isSeriesOf(d, h.By[0]):
+			m.conflict("%s sums its rows by %s, but %s by %s; choose one with --history", summed[0].Name,
+				h.By[0], d.Name, d.Schema.History.By[0])
 		}
 	}
 }
