@@ -22,6 +22,9 @@ func (s *Submission) Submit(
 	if err := s.inheritRelease(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}
+	if err := s.checkSequenceModel(); err != nil {
+		return err
+	}
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return err
 	}
@@ -57,9 +60,6 @@ func (s *Submission) Submit(
 		fmt.Fprintln(stderr, "choir:", note)
 	}
 	if note := s.WindowNote(); note != "" {
-		fmt.Fprintln(stderr, "choir: note:", note)
-	}
-	if note := s.sequenceNote(); note != "" {
 		fmt.Fprintln(stderr, "choir: note:", note)
 	}
 	if note := s.ZoneNote(); note != "" {
