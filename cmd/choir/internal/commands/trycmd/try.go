@@ -110,6 +110,14 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 		defer fmt.Fprint(t.Err, ending)
 	}
+	return c.try(ctx, t, shops, from, out)
+}
+
+// try drafts the schema, compares the models, and writes and prints the results.
+func (c *Command) try(
+	ctx context.Context, t *cli.Terminal, shops []shopsfile.Shop, from rowsfile.SchemaSource,
+	out rowsfile.Output,
+) error {
 	chain, err := rowsfile.DraftShared(t, shops, from)
 	if err == nil {
 		err = schemas.CheckBuiltinLabel(chain.Schema)
@@ -123,6 +131,12 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	r, err := c.compare(ctx, t, chain, out)
 	if err != nil {
 		return err
+	}
+	chosen := from.Schema != "" || from.History != nil || from.Horizon != "" || from.Step != ""
+	if !chosen && r.History != nil && r.History.Gain.ClearlyBelow() {
+		fmt.Fprintln(t.Err, "note: history makes the model worse, so the run repeats with --history none")
+		from.History = []string{infer.None}
+		return c.try(ctx, t, shops, from, out)
 	}
 	r.OpenRows, r.Columns = chain.OpenRows, chain.Columns.Cells()
 	if c.Schema == "" { // whoever supplies a schema has chosen its inputs
