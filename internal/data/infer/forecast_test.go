@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 )
@@ -148,8 +149,10 @@ func FuzzDraftOfSales(f *testing.F) {
 			d, err := FromOneFile(readers.FormatCSV, File{Name: "f.csv", Reader: strings.NewReader(text)},
 				JointOptions{Choices: choices})
 			if err == nil {
-				_, err = readers.FormatCSV.Read(strings.NewReader(text), "f.csv", d.Schema,
-					readers.StreamBaskets(d.How), func(int, schemas.Row) error { return nil })
+				how := readers.StreamBaskets(d.How)
+				how.Growth = growth.New(d.Schema)
+				_, err = readers.FormatCSV.Read(strings.NewReader(text), "f.csv", d.Schema, how,
+					func(int, schemas.Row) error { return nil })
 				err = errors.Join(err, d.Schema.Validate())
 			} else if text := err.Error(); !strings.Contains(text, "schema f:") &&
 				!strings.HasPrefix(text, "--history: f.csv") {

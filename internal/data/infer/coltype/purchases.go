@@ -88,7 +88,8 @@ func Means(value string) bool {
 		air sea road rail truck ship post courier pickup dhl ups fedex dpd
 		email mail phone sms chat web app online
 		bar karte rechnung carte espèces tarjeta efectivo 现金 微信 支付宝 银行卡`,
-		strings.FieldsFunc(strings.ToLower(value), func(r rune) bool { return strings.ContainsRune(" _-", r) }))
+		strings.FieldsFunc(strings.ToLower(value),
+			func(r rune) bool { return strings.ContainsRune(" _-", r) }))
 }
 
 // SearchTerm reports whether a column's name says that it holds what a visitor searched for.

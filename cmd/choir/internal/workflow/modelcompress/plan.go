@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
@@ -154,7 +155,7 @@ func releasePlan(
 	if err != nil {
 		return nil, err
 	}
-	spec.Protocol = protocol.Floor
+	spec.Protocol = max(protocol.Floor, state.SchemaNeeds(spec.Schema))
 	p := &Plan{maker: variants.Builder{Spec: spec, Float: m}}
 	if len(public) > 0 {
 		// In a real job, spec.Public is the id of a blob that holds the public rows. Here the rows
