@@ -108,6 +108,7 @@ func essence(c Column) Column {
 	c.Remarks, c.Purchase = false, nil
 	c.Counter = false
 	c.TimeOfDay = ""
+	c.Count = false
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
 	}

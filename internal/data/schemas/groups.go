@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"strconv"
 	"time"
-
-	"choir.example/internal/data/imagefile"
 )
 
 // Groups returns, for each category, boolean and id column, the group number of every row. The map
@@ -50,7 +48,7 @@ func (c *Column) text(values []float64) string {
 	case Sequence:
 		return sequenceText(values)
 	case Image:
-		return imagefile.PackedText(values, imagefile.SizeOf(c.Shape))
+		return ImageText(c, values)
 	}
 	x := values[0]
 	switch {
