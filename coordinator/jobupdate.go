@@ -7,8 +7,6 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/job/jobspec"
-	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -72,6 +70,15 @@ func (c *Coordinator) update(
 		return hasSettings(s) && (len(cmd.Keys) == 0 || slices.Equal(s.Jobs[name].LatestKeys(), cmd.Keys))
 	}
 	repeated := hasSettings(s)
+	if !repeated && !req.Unmask {
+		running := j.MustSpec()
+		if j.Update.AwaitsRegrouping() { // the job may have been resumed only for its switch to masks
+			running = nil
+		}
+		if err := rounds.CheckUnmasking(s, j.Table, req.Spec, running); err != nil {
+			return nil, unmaskingError(doing, err)
+		}
+	}
 	if req.DryRun {
 		return c.previewUpdate(ctx, s, cmd, routine, repeated)
 	}
@@ -92,14 +99,7 @@ func (c *Coordinator) update(
 	}
 	update.Repeated = repeated
 	update.Immediate = c.withNextRun(c.replica.State(), name, immediate)
-	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
-	// The updated job may now invite additional nodes, so repeat the privacy check for jobs that
-	// are neither private nor masked. Coordinators could subtract such a job's results from another
-	// job's masked sums, and so expose a node's values.
-	if !jobspec.Declare(cmd.Spec).Guarded() {
-		reply.Warnings = advice.Offer(&reply.Offers, rounds.PlainJobWarnings(s, j)...)
-	}
-	return reply, nil
+	return &choirv1.SubmitJobReply{Name: name, Update: update}, nil
 }
 
 // keepPendingProtocol makes cmd repeat the job's pending update if the two differ only in protocol

@@ -10,7 +10,6 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/present/advice"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -55,6 +54,9 @@ func (c operatorsService) ControlJob(
 				req.Name, why)
 		}
 	}
+	if err := checkRestart(before, was, req); err != nil {
+		return nil, err
+	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: req.Name, Action: req.Action, Rounds: req.Rounds, KeepModels: req.KeepModels,
 		ForProtection: req.ForProtection,
@@ -83,11 +85,25 @@ func (c operatorsService) ControlJob(
 		return &choirv1.ControlJobReply{}, nil
 	}
 	early := req.Action == state.ActionContinue && was.Shown() == state.JobResting
-	reply := &choirv1.ControlJobReply{Rounds: j.MustSpec().Rounds, Early: early}
-	if req.Action == state.ActionContinue || req.Action == state.ActionResume {
-		reply.Warnings = advice.Offer(&reply.Offers, rounds.PlainJobWarnings(before, was)...)
+	return &choirv1.ControlJobReply{Rounds: j.MustSpec().Rounds, Early: early}, nil
+}
+
+// checkRestart applies rounds.CheckUnmasking to a request that lets a job open rounds again.
+func checkRestart(s *state.State, j *state.Job, req *choirv1.ControlJobRequest) error {
+	restarts := req.Action == state.ActionResume && j.State == state.JobPaused ||
+		req.Action == state.ActionContinue && (j.Ended() || j.Stopping)
+	if !restarts || req.Unmask {
+		return nil
 	}
-	return reply, nil
+	spec := j.MustSpec()
+	if j.Update != nil { // no unmasked round opens while a switch to masks is pending
+		spec = j.Update.MustSpec()
+	}
+	spec.Rounds += req.Rounds
+	if err := rounds.CheckUnmasking(s, j.Table, spec, nil); err != nil {
+		return unmaskingError(req.Action+" job "+j.Name, err)
+	}
+	return nil
 }
 
 // DeleteJob deletes a job that has ended.

@@ -187,7 +187,7 @@ func TestTextLabelKeepsErrorsOnTheNode(t *testing.T) {
 	write(t, s.path("tags.yaml"), tagSchema)
 	s.importTags("n1")
 	s.submitText("fails", "schema: tags.yaml\nminimum_cohort: 1\nmax_attempts: 1\n"+
-		"settings: {fail: true}\n"+external)
+		"settings: {fail: true}\n"+external, "--unmask")
 	s.until(tier.Timeout, "failed", "job", "list")
 	s.prints("node status --config n1.yaml", "cannot learn")
 	if out, errs, _ := s.try("job", "show", "fails", "--rounds"); strings.Contains(out+errs, "cannot learn") ||

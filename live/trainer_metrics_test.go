@@ -43,7 +43,7 @@ func TestTrainerSettingsAndMetrics(t *testing.T) {
 	s.prints("job show masked", "its custom metrics stay on the nodes")
 	lacks(s.prints("node status --config n1.yaml"), "f1", "changed after it announced them")
 
-	s.submitText("plain", job)
+	s.submitText("plain", job, "--unmask")
 	lacks(s.prints("job watch plain", "release 1", "by the trainers: f1 7.000",
 		"loss 0.250 before the round; trainers: f1 7.000, nodes of 3.000, train.round -2.000"),
 		"accuracy", "alone")

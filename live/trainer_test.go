@@ -46,10 +46,10 @@ func withTrainer(t testing.TB, voters, nodes int, needs, script string) (s *site
 }
 
 // submitText submits a job with these keys.
-func (s *site) submitText(name, keys string) {
+func (s *site) submitText(name, keys string, flags ...string) {
 	s.t.Helper()
 	write(s.t, s.path(name+".job.yaml"), "name: "+name+"\n"+keys)
-	s.choir("job", "submit", name+".job.yaml")
+	s.choir(append([]string{"job", "submit", name + ".job.yaml"}, flags...)...)
 }
 
 // prints checks that a command prints all of the texts.

@@ -148,7 +148,7 @@ func (l *life) writeJob(name string, growth int, keys string) {
 // submitAs submits a job with the given keys for the given schema version.
 func (l *life) submitAs(name string, growth int, keys string) bool {
 	l.writeJob(name, growth, keys)
-	if _, ok := l.try("job submit ./job.yaml"); !ok {
+	if _, ok := l.try("job submit ./job.yaml --unmask"); !ok {
 		return false
 	}
 	job := lifeJob{growth: growth, keys: keys, recurs: strings.Contains(keys, "every"),
@@ -251,7 +251,7 @@ func (l *life) push() bool {
 
 // pushAs pushes a file with the given flags, and records the resulting job.
 func (l *life) pushAs(job lifeJob, arguments string) bool {
-	out, ok := l.try("model push %s --name m -o json", arguments)
+	out, ok := l.try("model push %s --name m --unmask -o json", arguments)
 	l.listJobs()
 	pushed := ""
 	for name := range l.states {

@@ -15,7 +15,7 @@ func (l *life) submitWindowed() bool {
 	masks := pick(l, "", ", updates: masked", ", updates: masked, noise: shared")
 	l.write("job.yaml", "name: %s\nschema: schema-%d.yaml\nrounds: 2\npublish: none\nwindow: 2d\n"+
 		"privacy: {protect: example, epsilon: 2%s%s}\n", name, l.growth(), user, masks)
-	if _, ok := l.try("job submit ./job.yaml"); !ok {
+	if _, ok := l.try("job submit ./job.yaml --unmask"); !ok {
 		return false
 	} else if !l.keyed() {
 		l.failf(rulePrinted, "job %s has a window and no key", name)

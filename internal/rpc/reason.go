@@ -25,6 +25,8 @@ const (
 	// CanaryNoData means that the canary cannot be evaluated, because nodes are not allowed to
 	// report its results. Waiting longer will not help.
 	CanaryNoData = "CANARY_NO_DATA"
+	// Unmasks means that a job would expose nodes in masked sums, and the request did not confirm it.
+	Unmasks = "UNMASKS"
 )
 
 // reasonDomain distinguishes choir's reasons from those of other software.

@@ -188,7 +188,7 @@ func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
 	}
 	s.kept.Job(spec)
 	_, err = s.Operator().SubmitJob(s.t.Context(),
-		&choirv1.SubmitJobRequest{Spec: spec, FitDuration: spec.DurationMs == 30_000})
+		&choirv1.SubmitJobRequest{Spec: spec, FitDuration: spec.DurationMs == 30_000, Unmask: true})
 	s.must(err)
 }
 

@@ -42,7 +42,7 @@ func protectionWarnings(s *state.State, j *state.Job) []advice.Text {
 	case j.Declared().Masks.On:
 		return maskedJobWarnings(s, j)
 	}
-	return PlainJobWarnings(s, j)
+	return nil
 }
 
 func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (all []string) {
@@ -121,25 +121,4 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 		"or %[1]d nodes that have never trained unmasked; the job has only %d of the first kind and %d "+
 		"of the second",
 		smallest, len(seen), len(hidden))
-}
-
-// PlainJobWarnings returns a warning if an unmasked job reads a table that masked jobs have also
-// used. Coordinators could subtract this job's unmasked reports from the masked sums. That can
-// reveal the values of a node that has so far sent only masked reports.
-func PlainJobWarnings(s *state.State, j *state.Job) []advice.Text {
-	if j.Declared().Guarded() || j.Declared().Devices {
-		return nil
-	}
-	plain := s.PlainReporters(j)
-	hidden := slices.DeleteFunc(slices.Concat(s.Tables[j.Table].SetsFor(j)...),
-		func(node string) bool { return plain[node] })
-	if len(hidden) == 0 {
-		return nil
-	}
-	slices.Sort(hidden)
-	return []advice.Text{advice.New("so far, ", firstNames(hidden), " have reported on these rows ",
-		"only with secure aggregation. Coordinators can subtract this job's unmasked reports from the ",
-		"masked sums. This reveals a node's label totals, evaluations and statistics, even if the node ",
-		"declines this job. This cannot be undone; to stop the job, run ",
-		advice.Choir("job stop JOB", j.Name))}
 }

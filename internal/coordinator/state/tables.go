@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/secagg"
 	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Two jobs on the same table read the same rows. Subtracting one job's sums from the other's could
@@ -58,6 +60,23 @@ func (s *State) PlainReporters(j *Job) map[string]bool {
 		found[node] = true
 	}
 	return found
+}
+
+// TableFor returns the value that Job.Table would get if the job were submitted now.
+func (s *State) TableFor(c *choirv1.SubmitJob) string {
+	return s.sharedTableKey(scopeOf(c, jobspec.Declare(c.Spec)))
+}
+
+// MaskedReporters returns the sorted nodes that have reported on a table only within masked sums.
+func (s *State) MaskedReporters(key string) []string {
+	table := s.Tables[key]
+	nodes := slices.Concat(table.Sets...)
+	for _, name := range slices.Sorted(maps.Keys(table.Copies)) {
+		nodes = append(nodes, slices.Concat(table.Copies[name]...)...)
+	}
+	slices.Sort(nodes)
+	plain := s.PlainReporters(&Job{Table: key})
+	return slices.DeleteFunc(slices.Compact(nodes), func(node string) bool { return plain[node] })
 }
 
 // notePlainReports records that the given nodes have sent unprotected values about the job's table.
@@ -259,6 +278,7 @@ func (t *transition) indexJob(j *Job, scope audit.Scope) {
 		j.Table = t.sharedTableKey(scope)
 		if own := tableKey(scope); own != j.Table {
 			j.Copy = own
+			t.noteCopy(j.Table, own)
 		}
 		t.noteColumns(j.Table, scope.Columns)
 		t.inheritSets(j)
@@ -268,27 +288,34 @@ func (t *transition) indexJob(j *Job, scope audit.Scope) {
 // sharedTableKey is like tableKey, but gives a new table the key of an earlier one with mostly the
 // same columns. One export can feed a table for each label, and their sums are then over the same
 // rows.
-func (t *transition) sharedTableKey(scope audit.Scope) string {
-	own, keys := tableKey(scope), slices.Sorted(maps.Keys(t.Tables))
+func (s *State) sharedTableKey(scope audit.Scope) string {
+	own, keys := tableKey(scope), slices.Sorted(maps.Keys(s.Tables))
 	if own == "" {
 		return ""
 	}
 	for _, key := range keys {
-		if _, isCopy := t.Tables[key].Copies[own]; isCopy || key == own {
+		if _, isCopy := s.Tables[key].Copies[own]; isCopy || key == own {
 			return key
 		}
 	}
 	for _, key := range keys {
-		table := t.Tables[key]
+		table := s.Tables[key]
 		common := slices.DeleteFunc(slices.Clone(scope.Columns),
 			func(name string) bool { return !slices.Contains(table.Columns, name) })
 		if 2*len(common) > min(len(scope.Columns), len(table.Columns)) {
-			table.Copies = put(table.Copies, own, nil)
-			t.Tables = put(t.Tables, key, table)
 			return key
 		}
 	}
 	return own
+}
+
+// noteCopy records that the table `name` is assumed to have the rows of the table `key`.
+func (t *transition) noteCopy(key, name string) {
+	table := t.Tables[key]
+	if _, known := table.Copies[name]; !known {
+		table.Copies = put(table.Copies, name, nil)
+		t.Tables = put(t.Tables, key, table)
+	}
 }
 
 // noteColumns records a table's columns, unless they are known.

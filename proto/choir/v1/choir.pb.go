@@ -9517,6 +9517,7 @@ type ControlJobRequest struct {
 	Rounds        uint64                 `protobuf:"varint,3,opt,name=rounds,proto3" json:"rounds,omitempty"`                                    // for continue, the number of additional rounds
 	KeepModels    uint32                 `protobuf:"varint,4,opt,name=keep_models,json=keepModels,proto3" json:"keep_models,omitempty"`          // for keep, the number of past rounds whose models are kept
 	ForProtection bool                   `protobuf:"varint,5,opt,name=for_protection,json=forProtection,proto3" json:"for_protection,omitempty"` // for pause; see ControlJob.for_protection
+	Unmask        bool                   `protobuf:"varint,6,opt,name=unmask,proto3" json:"unmask,omitempty"`                                    // for resume and continue; see SubmitJobRequest.unmask
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9582,6 +9583,13 @@ func (x *ControlJobRequest) GetKeepModels() uint32 {
 func (x *ControlJobRequest) GetForProtection() bool {
 	if x != nil {
 		return x.ForProtection
+	}
+	return false
+}
+
+func (x *ControlJobRequest) GetUnmask() bool {
+	if x != nil {
+		return x.Unmask
 	}
 	return false
 }
@@ -10186,7 +10194,9 @@ type SubmitJobRequest struct {
 	Routine *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
 	// The keys that the job file sets, such as "local.epochs". They are stored from protocol 7, so that
 	// a job update can tell which keys were removed. In a job update, an empty list keeps the stored one.
-	Keys          []string `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys []string `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Confirms that the job's unmasked reports may expose nodes in earlier masked sums.
+	Unmask        bool `protobuf:"varint,401,opt,name=unmask,proto3" json:"unmask,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10303,6 +10313,13 @@ func (x *SubmitJobRequest) GetKeys() []string {
 		return x.Keys
 	}
 	return nil
+}
+
+func (x *SubmitJobRequest) GetUnmask() bool {
+	if x != nil {
+		return x.Unmask
+	}
+	return false
 }
 
 type SubmitJobReply struct {
@@ -22007,14 +22024,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"`\n" +
 	"\rListJobsReply\x12'\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x13.choir.v1.JobStatusR\x04jobs\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x9f\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb7\x01\n" +
 	"\x11ControlJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
 	"\x06rounds\x18\x03 \x01(\x04R\x06rounds\x12\x1f\n" +
 	"\vkeep_models\x18\x04 \x01(\rR\n" +
 	"keepModels\x12%\n" +
-	"\x0efor_protection\x18\x05 \x01(\bR\rforProtection\"t\n" +
+	"\x0efor_protection\x18\x05 \x01(\bR\rforProtection\x12\x16\n" +
+	"\x06unmask\x18\x06 \x01(\bR\x06unmask\"t\n" +
 	"\x0fControlJobReply\x12\x16\n" +
 	"\x06rounds\x18\x01 \x01(\x04R\x06rounds\x12\x14\n" +
 	"\x05early\x18\x02 \x01(\bR\x05early\x12\x1a\n" +
@@ -22048,7 +22066,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xbb\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd4\x03\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -22063,7 +22081,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x18\n" +
 	"\adry_run\x18\xd2\x01 \x01(\bR\x06dryRun\x12/\n" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
-	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\"\x86\x01\n" +
+	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x17\n" +
+	"\x06unmask\x18\x91\x03 \x01(\bR\x06unmask\"\x86\x01\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +

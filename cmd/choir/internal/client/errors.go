@@ -108,6 +108,11 @@ func (u unavailableError) Unwrap() []error { return u }
 // JobError adds a hint to a coordinator's error about a job.
 func JobError(name string, err error) error {
 	switch status.Code(err) {
+	case codes.FailedPrecondition:
+		if rpc.Reason(err) == rpc.Unmasks {
+			return usererr.WithHint(Explain(err), "use a job with privacy: {updates: masked}; or, if "+
+				"the nodes' owners accept this, add --unmask")
+		}
 	case codes.NotFound:
 		return usererr.WithHint(Explain(err), "run choir job list to see the jobs")
 	case codes.AlreadyExists:

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
@@ -30,15 +31,16 @@ var checkInMessages = map[string]string{
 
 // control sends an action for the job to the coordinators and prints what will happen.
 func (c jobNameFlags) control(
-	ctx context.Context, t *cli.Terminal, action string, rounds uint64, message string,
+	ctx context.Context, t *cli.Terminal, req *choirv1.ControlJobRequest, message string,
 ) error {
 	f, err := c.Open(t)
 	if err != nil {
 		return err
 	}
-	reply, err := f.Operators().ControlJob(ctx,
-		&choirv1.ControlJobRequest{Name: c.Name, Action: action, Rounds: rounds})
-	if status.Code(err) == codes.FailedPrecondition {
+	action := req.Action
+	req.Name = c.Name
+	reply, err := f.Operators().ControlJob(ctx, req)
+	if status.Code(err) == codes.FailedPrecondition && rpc.Reason(err) != rpc.Unmasks {
 		return usererr.WithHint(client.Explain(err),
 			fmt.Sprintf("run choir job show %s to see the job's state and the reason for it", c.Name))
 	}
@@ -70,7 +72,8 @@ func (stopCommand) Help() string { return "Example: choir job stop purchase" }
 
 // Run stops the job.
 func (c *stopCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	return c.control(ctx, t, state.ActionStop, 0, "will stop after the current round")
+	return c.control(ctx, t, &choirv1.ControlJobRequest{Action: state.ActionStop},
+		"will stop after the current round")
 }
 
 // pauseCommand implements `choir job pause`.
@@ -81,23 +84,29 @@ func (pauseCommand) Help() string { return "Example: choir job pause purchase" }
 
 // Run pauses the job.
 func (c *pauseCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	return c.control(ctx, t, state.ActionPause, 0, "will pause after the current round")
+	return c.control(ctx, t, &choirv1.ControlJobRequest{Action: state.ActionPause},
+		"will pause after the current round")
 }
 
 // resumeCommand implements `choir job resume`.
-type resumeCommand struct{ jobNameFlags }
+type resumeCommand struct {
+	jobNameFlags
+	jobfile.UnmaskFlag
+}
 
 // Help returns the detailed text for --help.
 func (resumeCommand) Help() string { return "Example: choir job resume purchase" }
 
 // Run resumes the job.
 func (c *resumeCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	return c.control(ctx, t, state.ActionResume, 0, "continues")
+	return c.control(ctx, t, &choirv1.ControlJobRequest{Action: state.ActionResume, Unmask: c.Unmask},
+		"continues")
 }
 
 // continueCommand implements `choir job continue`.
 type continueCommand struct {
 	jobNameFlags
+	jobfile.UnmaskFlag
 	Rounds uint64 `help:"Extra rounds to train. 0 resumes a job that was stopped or has failed, and finishes its planned rounds." default:"0" placeholder:"N"`
 }
 
@@ -119,7 +128,8 @@ func (c *continueCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Rounds > 1e6 {
 		return usererr.Usage(fmt.Sprintf("--rounds is %d; expected 0 to 1000000", c.Rounds), "")
 	}
-	err := c.control(ctx, t, state.ActionContinue, c.Rounds, "continues")
+	req := &choirv1.ControlJobRequest{Action: state.ActionContinue, Rounds: c.Rounds, Unmask: c.Unmask}
+	err := c.control(ctx, t, req, "continues")
 	if rpc.Reason(err) == rpc.NoRounds {
 		return usererr.WithHint(err, "add --rounds N to train N extra rounds")
 	}

@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/usererr"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // regroupWarning describes the privacy cost of regrouping. The command always prints it, even with
@@ -60,6 +61,7 @@ func (c *regroupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.Confirm(t, c.Yes, "regroup job "+c.Name+"?"); err != nil {
 		return err
 	}
-	return jobNameFlags{c.ContextFlag, c.OutputFlag, c.Name}.control(ctx, t, state.ActionRegroup, 0,
+	return jobNameFlags{c.ContextFlag, c.OutputFlag, c.Name}.control(ctx, t,
+		&choirv1.ControlJobRequest{Action: state.ActionRegroup},
 		"will form new fixed sets of nodes in its next round")
 }

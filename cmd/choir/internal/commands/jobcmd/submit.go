@@ -17,6 +17,7 @@ type submitCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	jobfile.Overrides
+	jobfile.UnmaskFlag
 	File string `arg:"" help:"A YAML job file or experiment file." type:"path"`
 }
 
@@ -47,6 +48,7 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	req.Unmask = c.Unmask
 	if err := req.Submit(ctx, f, t.Err); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ type updateCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	jobfile.Overrides
+	jobfile.UnmaskFlag
 	Name string   `arg:"" help:"The job's name." identifier:""`
 	File string   `arg:"" help:"The changed YAML job file. With --merge, a schema file." type:"path"`
 	More []string `arg:"" optional:"" help:"With --merge, more schema files." type:"path"`
@@ -84,6 +85,7 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		reply, err = file.SendUpdate(ctx, f, present, t.Err)
 	} else {
 		file.DryRun, file.ResetColumns = c.DryRun, c.Reset
+		file.Unmask = c.Unmask
 		reply, err = file.Replace(ctx, f, present, c.RenewStatistics, c.Narrow, t.Err)
 	}
 	if err != nil {

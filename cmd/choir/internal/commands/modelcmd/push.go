@@ -24,6 +24,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/predict/predictor"
+	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -46,6 +47,7 @@ type pushCommand struct {
 	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables alerts. Default: the value in the model file, or else the value of the served release." placeholder:"P" group:"Release:"`
 	Unsure     *float64     `help:"Abstain from predicting a class if the highest probability is below this value; 0 never abstains. Default: the value in the model file, or else the value of the served release." placeholder:"P" group:"Release:"`
 	Prune      *cli.Percent `help:"Also release pruned-int8 with this share of the weights removed; 0% skips it. Default: as in the served release, or 50% for the first release of an .onnx file." placeholder:"SHARE" group:"Release:"`
+	jobfile.UnmaskFlag
 	modelfile.ParityFlags
 	StudentFlags
 	rowsfile.Flags
@@ -119,8 +121,12 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.sendEncoders(ctx, t, f, req.Spec, p.Model.Schema); err != nil {
 		return err
 	}
+	req.Unmask = c.Unmask
 	reply, err := pushJob(ctx, f, req, file)
 	switch {
+	case rpc.Reason(err) == rpc.Unmasks:
+		return usererr.WithHint(client.Explain(err), "pass public rows with --validation FILE, so that "+
+			"nodes do not evaluate the model; or, if their owners accept this, add --unmask")
 	case status.Code(err) == codes.AlreadyExists:
 		return usererr.WithHint(fmt.Errorf("%s was already pushed by job %s",
 			cmp.Or(c.File, c.TeacherOutputs), req.Spec.Name),

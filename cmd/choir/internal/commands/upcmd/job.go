@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -26,6 +27,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/rpc"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
@@ -154,7 +156,7 @@ func (j *folderJob) follow(ctx context.Context, f *client.Federation) (string, e
 			_, err := f.Operators().ControlJob(ctx,
 				&choirv1.ControlJobRequest{Name: name, Action: state.ActionContinue})
 			if err != nil {
-				return "", client.JobError(name, err)
+				return "", withConfirmation(client.JobError(name, err), "choir job continue "+name)
 			}
 			since = time.Now()
 		case failed && s.Release == 0 && (!lastPrinted.IsZero() || time.Since(since) > stallTimeout):
@@ -225,7 +227,7 @@ func (j *folderJob) applyJob(ctx context.Context, f *client.Federation) error {
 func (j *folderJob) submit(ctx context.Context, f *client.Federation, earlier string) error {
 	name := j.job.Spec.Name
 	if err := j.job.Submit(ctx, f, j.t.Err); err != nil {
-		return err
+		return withConfirmation(err, "choir job submit "+cli.ShellQuote(j.folder.Path(j.file)))
 	}
 	j.printf("submitted job %s", name)
 	if j.hasSingleNode() {
@@ -250,6 +252,8 @@ func (j *folderJob) update(
 	j.job.LocalNodes = j.shopNames()
 	reply, err := j.job.Replace(ctx, f, to, false, false, j.t.Err)
 	if err != nil {
+		err = withConfirmation(err,
+			"choir job update "+to.Name+" "+cli.ShellQuote(j.folder.Path(j.file)))
 		return usererr.WithHint(err, cmp.Or(hintOf(err),
 			fmt.Sprintf("undo the edit, or apply it manually by running choir job update %s %s with the "+
 				"flags that the change needs",
@@ -272,6 +276,14 @@ func (j *folderJob) update(
 		j.printf("to start that run now, run choir job continue %s", to.Name)
 	}
 	return nil
+}
+
+// withConfirmation names the command that takes the flag in err's hint, which choir up lacks.
+func withConfirmation(err error, command string) error {
+	if rpc.Reason(err) != rpc.Unmasks {
+		return err
+	}
+	return usererr.WithHint(err, hintOf(err)+" to "+command)
 }
 
 // canStartEarly reports whether `choir job continue` can start the job's next run early. Private
