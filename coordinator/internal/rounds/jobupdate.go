@@ -44,6 +44,9 @@ func (rs *Rounds) PrepareUpdate(
 			return errors.New(why + "; " + FixForNoSet)
 		}
 	}
+	if err := checkEnoughNodes(rs.Replica.State(), was, now); err != nil {
+		return err
+	}
 	if err := now.keepStart(was); err != nil {
 		return err
 	}
@@ -76,6 +79,22 @@ func (rs *Rounds) PrepareUpdate(
 		cmd.Spec.Rounds = cmd.Spec.EveryRounds
 	}
 	return nil
+}
+
+// checkEnoughNodes refuses an update that raises a masked job's thresholds beyond the nodes that it
+// has or expects. No later update could lower them, so the job would never train again.
+func checkEnoughNodes(s *state.State, was, now *ParsedJob) error {
+	if !was.Declared.Masks.On || now.Declared.Devices {
+		return nil
+	}
+	needs := func(p *ParsedJob) int { return max(p.Declared.Masks.LeastSum(), int(p.spec.MinimumCohort)) }
+	has := len(s.Eligible(now.spec))
+	if needs(now) <= max(needs(was), has, int(now.spec.Parties)) {
+		return nil
+	}
+	return fmt.Errorf("the new privacy.hide_among, privacy.colluders and minimum_cohort need %d "+
+		"nodes, but the job has only %d, and these settings cannot be lowered again; first %s",
+		needs(now), has, invite(needs(now)-has))
 }
 
 // checkNotNarrower returns an error if a job's new settings (next) omit part of its latest schema.
