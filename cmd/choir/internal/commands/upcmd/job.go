@@ -215,6 +215,9 @@ func (j *folderJob) applyJob(ctx context.Context, f *client.Federation) error {
 		return nil
 	}
 	err = j.update(ctx, f, present)
+	if err != nil && present.Spec.GetMinimumCohort() == 1 && j.job.Spec.MinimumCohort > 1 {
+		err = cmp.Or(j.pauseIfSingle(ctx, f), err)
+	}
 	if err != nil && gap.what != "" {
 		return usererr.WithHint(err, j.revertHint())
 	} else if err != nil {

@@ -1,16 +1,23 @@
 package upcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/usererr"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // checkReachable rejects a federation that can never have a node, because it has no local shops and
@@ -19,7 +26,7 @@ func (d *deployment) checkReachable(address string) error {
 	if len(d.shops) > 0 || address != "" {
 		return nil
 	}
-	if state, err := readState(d.folder); err != nil || state.Opened {
+	if saved, err := readState(d.folder); err != nil || saved.Opened {
 		return err
 	}
 	file, err := coordinatorfile.Read(d.folder.CoordinatorConfig())
@@ -100,11 +107,39 @@ func (d *deployment) raiseCohortOnJoin(ctx context.Context) error {
 		d.warn(err)
 	}
 	for _, j := range single {
-		if err := j.raiseCohort(ctx); err != nil && ctx.Err() == nil {
-			d.warn(fmt.Errorf("another node has joined, but job %s may still have minimum_cohort: 1: %w",
-				j.jobOnDisk.Name, err))
+		err := j.raiseCohort(ctx)
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		d.warn(err)
+		// An error stops choir up, and with it the job.
+		if err := j.pauseIfSingle(ctx, j.operator); err != nil && ctx.Err() == nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// pauseIfSingle pauses a job that still has minimum_cohort: 1, after the update that should have
+// raised it has failed.
+func (j *folderJob) pauseIfSingle(ctx context.Context, f *client.Federation) error {
+	name := j.record.Job.Name
+	s, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
+	switch {
+	case status.Code(err) == codes.NotFound:
+		return nil
+	case err != nil:
+	case !isActive(s.State) || cmp.Or(s.PendingSpec, s.Spec).GetMinimumCohort() > 1:
+		return nil
+	default:
+		_, err = f.Operators().ControlJob(ctx,
+			&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause, ForProtection: true})
+	}
+	if err != nil {
+		return fmt.Errorf("pause job %s, which has minimum_cohort: 1: %w", name, client.Explain(err))
+	}
+	j.printf("paused job %s, because another node has joined and its minimum_cohort is still 1; once "+
+		"choir up has applied %s, run choir job resume %[1]s", name, j.file)
 	return nil
 }
 
