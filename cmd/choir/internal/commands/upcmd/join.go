@@ -37,6 +37,7 @@ type JoinCommand struct {
 	Dir        string `help:"Directory for the node's configuration, keys and data. Default: a directory named after the node, next to the invitation." placeholder:"DIR"`
 	DryRun     bool   `help:"Only print the invitation's terms."`
 	Peers      string `help:"Pin the other parties' keys: train only with the nodes whose fingerprints this file lists. You can write the file after joining." placeholder:"FILE"`
+	KeepPolicy bool   `help:"Keep the policy in the node's configuration, although it is weaker than the invitation's. Restarts remember the answer."`
 	rowsfile.Flags
 	rowsfile.ExportsFlag
 	MoveFlags
@@ -104,7 +105,7 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 		if err := m.prepareFolder(ctx); err != nil {
 			return err
 		}
-		if err := m.storePolicy(stated.Policy); err != nil {
+		if err := m.storePolicy(stated.Policy, c.KeepPolicy); err != nil {
 			return err
 		}
 		deps, err := m.enrol(ctx, version)

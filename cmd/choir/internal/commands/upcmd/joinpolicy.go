@@ -1,6 +1,7 @@
 package upcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -32,8 +34,8 @@ func (c *JoinCommand) statement(inv invitation) (statement, error) {
 }
 
 // storePolicy adds a policy to the node's configuration. It never changes an existing policy, other
-// than to add pinned peers to the invitation's.
-func (m *member) storePolicy(want node.Policy) error {
+// than to add pinned peers to the invitation's. `keep` is the value of --keep-policy.
+func (m *member) storePolicy(want node.Policy, keep bool) error {
 	path, has := m.configPath(), m.config.Policy
 	asked := has
 	if want.Peers == "" {
@@ -57,15 +59,68 @@ func (m *member) storePolicy(want node.Policy) error {
 		return usererr.WithHint(fmt.Errorf("--peers: %s has another policy", path),
 			"set policy.peers in that file, and omit --peers")
 	default:
-		m.progress.printf("choir: warning: the node keeps the policy in %s, which differs from the "+
-			"invitation's terms", path)
-		return nil
+		return m.keepPolicy(want, keep)
 	}
 	if err := seal.WriteFile(path, []byte(text)); err != nil {
 		return err
 	}
 	m.config, err = localnode.ReadConfig(path)
 	return err
+}
+
+// keptPolicyFile records the policies that --keep-policy confirmed: the invitation's and the node's.
+const keptPolicyFile = "kept-policy"
+
+// keepPolicy accepts a policy that differs from the invitation's. The owner must confirm a weaker
+// one, but only once.
+func (m *member) keepPolicy(want node.Policy, confirmed bool) error {
+	key := weakerKey(m.config.Policy, want)
+	path := filepath.Join(m.dir, keptPolicyFile)
+	answer := policyLine(want) + policyLine(m.config.Policy)
+	saved, _ := os.ReadFile(path) // without the file, the owner is asked
+	switch {
+	case key == "" || string(saved) == answer:
+	case !confirmed:
+		return usererr.WithHint(fmt.Errorf("policy.%s in %s is weaker than the invitation promises", key,
+			m.configPath()), "remove the policy from that file to get the invitation's, or add --keep-policy")
+	default:
+		if err := seal.WriteFile(path, []byte(answer)); err != nil {
+			return err
+		}
+	}
+	m.progress.printf("the node keeps the policy in %s instead of the invitation's", m.configPath())
+	return nil
+}
+
+// weakerKey names a setting in which a policy allows more than an invitation's, or returns "".
+func weakerKey(has, want node.Policy) string {
+	masked := has.Updates == mechanism.Masked || has.HideAmong != 0 || has.Colluders != 0 ||
+		has.Peers != "" || has.MaxShare != 0
+	private := has.Protect == mechanism.Example || has.Epsilon > 0 || has.User != ""
+	masks := func(p node.Policy) mechanism.Masks {
+		return mechanism.MasksOf(mechanism.Privacy{Updates: mechanism.Masked, HideAmong: p.HideAmong,
+			Colluders: p.Colluders})
+	}
+	const defaultDelta = 1e-5
+	switch {
+	case want.Updates != "" && !masked:
+		return "updates"
+	case want.Updates != "" && masks(has).HideAmong < masks(want).HideAmong:
+		return "hide_among"
+	case want.Updates != "" && masks(has).Colluders < masks(want).Colluders:
+		return "colluders"
+	case want.Protect != "" && !private:
+		return "protect"
+	case want.User != "" && has.User != want.User:
+		return "user"
+	case want.Epsilon > 0 && (has.Epsilon == 0 || has.Epsilon > want.Epsilon):
+		return "epsilon"
+	case want.Epsilon > 0 && cmp.Or(has.Delta, defaultDelta) > cmp.Or(want.Delta, defaultDelta):
+		return "delta"
+	case has.MinimumCohort < want.MinimumCohort:
+		return "minimum_cohort"
+	}
+	return ""
 }
 
 // awaitPins waits until the peers file lists another node, because the node cannot start before.

@@ -43,7 +43,7 @@ func TestPolicyIsTheStrictestThatAllowsAllJobs(t *testing.T) {
 		if err := m.prepareFolder(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := m.storePolicy(c.inv.policy()); err != nil || m.config.Policy != c.want {
+		if err := m.storePolicy(c.inv.policy(), false); err != nil || m.config.Policy != c.want {
 			t.Errorf("%s: stored %+v, %v; want %+v", name, m.config.Policy, err, c.want)
 		}
 	}
@@ -59,16 +59,41 @@ func TestLaterJoinsAddPinsButNeverWeakenThePolicy(t *testing.T) {
 	pinned := m.policy()
 	pinned.Peers = m.dir + string(os.PathSeparator) + "peers.txt"
 	for _, p := range []node.Policy{m.policy(), pinned, m.policy()} {
-		if err := m.storePolicy(p); err != nil || said.Len() > 0 {
+		if err := m.storePolicy(p, false); err != nil || said.Len() > 0 {
 			t.Fatalf("%v, %s", err, &said)
 		}
 	}
 	m.invitation = invitationFor(mechanism.Privacy{})
-	if err := m.storePolicy(m.policy()); err != nil || m.config.Policy != pinned {
+	if err := m.storePolicy(m.policy(), false); err != nil || m.config.Policy != pinned {
 		t.Errorf("after a plain invitation, the policy is %+v, %v", m.config.Policy, err)
 	}
 	if !strings.Contains(said.String(), "keeps the policy") {
 		t.Errorf("printed %q", &said)
+	}
+}
+
+func TestAWeakerPolicyNeedsOneConfirmation(t *testing.T) {
+	m := &member{invitation: invitationFor(mechanism.Privacy{Updates: "masked"}), dir: t.TempDir(),
+		progress: &progress{w: io.Discard}}
+	if err := m.prepareFolder(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.storePolicy(m.policy(), false); err != nil {
+		t.Fatal(err)
+	}
+	for key, promised := range map[string]mechanism.Privacy{
+		"hide_among": {Updates: "masked", HideAmong: 5},
+		"protect":    {Protect: "example", Epsilon: 3},
+	} {
+		m.invitation = invitationFor(promised)
+		if err := m.storePolicy(m.policy(), false); err == nil || !strings.Contains(err.Error(), key) {
+			t.Errorf("%s: %v", key, err)
+		}
+		for _, keep := range []bool{true, false} {
+			if err := m.storePolicy(m.policy(), keep); err != nil {
+				t.Errorf("%s: %v", key, err)
+			}
+		}
 	}
 }
 
