@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"slices"
 
 	"choir.example/fedavg"
@@ -20,6 +21,9 @@ func (t centralNoise) runStatisticsRound() error {
 	}
 	t.result.Notes = append(t.result.Notes,
 		protect.FleetWarnings(t.algorithm, t.rounds, t.cohortSize, len(t.parts), 1)...)
+	if err := protect.CheckNoise(t.algorithm, cmp.Or(t.cohortSize, len(t.parts))); err != nil {
+		t.result.Notes = append(t.result.Notes, err.Error())
+	}
 	if t.data.TrainRows == nil {
 		return nil
 	}

@@ -50,6 +50,10 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 		if a, err := jobspec.Algorithm(spec); err == nil { // the submission has checked it
 			all = protect.FleetWarnings(a, int(spec.Rounds), int(spec.Goal), s.DeviceCount(),
 				protect.FleetMargin(spec.OverSelectionPercent))
+			// Without a goal, the round takes the devices that enrol until it closes.
+			if err := protect.CheckNoise(a, s.DeviceCount()); err != nil && spec.Goal == 0 {
+				all = append(all, err.Error())
+			}
 		}
 	}
 	served, isServed := s.Newest(spec.Model)

@@ -119,8 +119,7 @@ func FleetMargin(overSelectionPercent uint32) float64 {
 	return 1.5 * float64(100+overSelectionPercent) / 100
 }
 
-// FleetWarnings says why a job with central noise is unlikely to learn from the given number of
-// devices. A goal of 0 means all of them. The limits are rules of thumb.
+// FleetWarnings says why a job with central noise may run out of the given number of devices.
 func FleetWarnings(
 	a *fedavg.Algorithm, rounds, goal, devices int, margin float64,
 ) (warnings []string) {
@@ -140,6 +139,13 @@ func FleetWarnings(
 			"counted; enrol about %d, use fewer rounds, or raise privacy.contributions",
 			active, devices, enrolled))
 	}
+	return warnings
+}
+
+// CheckNoise returns an error if a job with central noise is unlikely to learn from the given number
+// of devices in a round. The limit is a rule of thumb.
+func CheckNoise(a *fedavg.Algorithm, devices int) error {
+	p := a.Privacy
 	// The noise has a norm of multiplier × √coordinates clip norms, and the signal at most one for
 	// each device. Thresholding lets counts do with half as many devices. But even in a small
 	// catalogue, a pair needs dozens of buyers to exceed the threshold.
@@ -148,10 +154,10 @@ func FleetWarnings(
 	if a.Counts(1) {
 		need = max(need/2, p.NoiseMultiplier*minCountingDevices)
 	}
-	if have := cmp.Or(goal, devices); float64(have) < need {
-		warnings = append(warnings, fmt.Sprintf("noise will outweigh the updates: this model needs "+
-			"about %.0f devices in a round, but gets %d; use more devices, a smaller model or a higher "+
-			"epsilon", math.Ceil(need), have))
+	if float64(devices) >= need {
+		return nil
 	}
-	return warnings
+	return fmt.Errorf("noise will outweigh the updates: this model needs about %.0f devices in a "+
+		"round, but gets %d; use more devices, a smaller model or a higher epsilon", math.Ceil(need),
+		devices)
 }

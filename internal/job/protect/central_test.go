@@ -123,13 +123,10 @@ func TestEmptyDevicesDoNotBiasStatistics(t *testing.T) {
 }
 
 func TestFleetWarnings(t *testing.T) {
-	small, counts := centralAlgorithm(t, 100, false), centralAlgorithm(t, 3660, true)
+	small := centralAlgorithm(t, 100, false)
 	for want, got := range map[string][]string{
-		"need 2000 devices":  FleetWarnings(small, 20, 100, 1999, 1),
-		"enrol about 3900":   FleetWarnings(small, 20, 100, 3899, FleetMargin(30)),
-		"about 319 devices":  FleetWarnings(centralAlgorithm(t, 61, true), 1, 0, 48, 1),
-		"about 7 devices":    FleetWarnings(small, 20, 5, 2000, 1),
-		"about 1168 devices": FleetWarnings(counts, 1, 0, 500, 1),
+		"need 2000 devices": FleetWarnings(small, 20, 100, 1999, 1),
+		"enrol about 3900":  FleetWarnings(small, 20, 100, 3899, FleetMargin(30)),
 	} {
 		if len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("got %q, want %q", got, want)
@@ -137,6 +134,22 @@ func TestFleetWarnings(t *testing.T) {
 	}
 	if got := FleetWarnings(small, 20, 100, 2000, 1); got != nil {
 		t.Error(got)
+	}
+}
+
+func TestCheckNoise(t *testing.T) {
+	small := centralAlgorithm(t, 100, false)
+	for want, err := range map[string]error{
+		"about 319 devices":  CheckNoise(centralAlgorithm(t, 61, true), 48),
+		"about 7 devices":    CheckNoise(small, 5),
+		"about 1168 devices": CheckNoise(centralAlgorithm(t, 3660, true), 500),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if err := CheckNoise(small, 100); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -14,8 +14,8 @@ func TestUncalibratedIntervalsAreReported(t *testing.T) {
 		private:                              "",
 		"personalise: false":                 "",
 		interval + private + "publish: none": "",
-		interval + private:                   "warning: nodes do not calibrate",
-		interval + private + "personalise: false":                 "personalise: true in node.yaml",
+		interval + private:                   "of a private job",
+		interval + private + "personalise: false":                 "of a private job",
 		interval + "personalise: false":                           "note: without personal models",
 		interval + "architecture: {name: mlp}":                    "personalise: true in the job file",
 		interval + "architecture: {name: mlp}\npersonalise: true": "",
@@ -28,7 +28,11 @@ func TestUncalibratedIntervalsAreReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := s.intervalNote(s.Spec); !strings.Contains(got, want) || want == "" && got != "" {
+		got := s.intervalNote(s.Spec)
+		if err := s.checkResults(nil); err != nil {
+			got += err.Error()
+		}
+		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q", settings, got)
 		}
 	}

@@ -76,6 +76,9 @@ type Submission struct {
 	SchemaFile string
 	Resolved   bool // true if the job uses a default architecture or a default number of rounds
 
+	AsIs       bool // see AsIsFlag
+	hadSplitBy bool // true if splitBy was removed from the schema, for devices
+
 	// ResetColumns names the columns in which a job update keeps no merged or proposed values.
 	ResetColumns []string
 	// LocalNodes names the nodes on which the caller sets the schema itself.
@@ -186,8 +189,7 @@ func newSubmission(
 		return nil, yamlfile.Locate(path, err)
 	}
 	if j.ForDevices() && s.schema != nil && s.schema.SplitBy != "" {
-		fmt.Fprintln(stderr, "choir: the job omits splitBy, because devices split their rows at "+
-			"random; its validation metrics and intervals may be too optimistic")
+		s.hadSplitBy = true
 		s.schema = new(*s.schema)
 		s.schema.SplitBy = ""
 	}

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -21,6 +22,9 @@ func (s *Submission) Submit(
 ) (err error) {
 	if err := s.inheritRelease(ctx, f, stderr); err != nil {
 		return client.Explain(err)
+	}
+	if err := s.checkResults(nil); err != nil {
+		return err
 	}
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return err
@@ -90,6 +94,9 @@ func (s *Submission) Replace(
 	}
 	if err := s.resolveUpdate(ctx, f, present, stderr); err != nil {
 		return nil, client.Explain(err)
+	}
+	if err := s.checkResults(cmp.Or(present.PendingSpec, present.Spec)); err != nil {
+		return nil, err
 	}
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return nil, err

@@ -195,6 +195,9 @@ func TestDevicesOmitSplitBy(t *testing.T) {
 			"{name: y, kind: boolean}]\n")
 		s, err := Read(path, Overrides{}, io.Discard)
 		if err != nil || strings.Contains(string(s.Spec.Schema), "splitBy") != want {
+			t.Fatalf("%q: %v", keys, err)
+		}
+		if err := s.checkResults(nil); (err == nil) != want {
 			t.Errorf("%q: %v", keys, err)
 		}
 	}

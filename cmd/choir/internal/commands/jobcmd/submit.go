@@ -18,6 +18,7 @@ type submitCommand struct {
 	cli.OutputFlag
 	jobfile.Overrides
 	jobfile.UnmaskFlag
+	jobfile.AsIsFlag
 	File string `arg:"" help:"A YAML job file or experiment file." type:"path"`
 }
 
@@ -49,6 +50,7 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	req.Unmask = c.Unmask
+	req.AsIs = c.AsIs
 	if err := req.Submit(ctx, f, t.Err); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ type updateCommand struct {
 	cli.OutputFlag
 	jobfile.Overrides
 	jobfile.UnmaskFlag
+	jobfile.AsIsFlag
 	Name string   `arg:"" help:"The job's name." identifier:""`
 	File string   `arg:"" help:"The changed YAML job file. With --merge, a schema file." type:"path"`
 	More []string `arg:"" optional:"" help:"With --merge, more schema files." type:"path"`
@@ -86,6 +87,7 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	} else {
 		file.DryRun, file.ResetColumns = c.DryRun, c.Reset
 		file.Unmask = c.Unmask
+		file.AsIs = c.AsIs
 		reply, err = file.Replace(ctx, f, present, c.RenewStatistics, c.Narrow, t.Err)
 	}
 	if err != nil {

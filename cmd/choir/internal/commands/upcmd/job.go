@@ -3,6 +3,7 @@ package upcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -283,7 +284,7 @@ func (j *folderJob) update(
 
 // withConfirmation names the command that takes the flag in err's hint, which choir up lacks.
 func withConfirmation(err error, command string) error {
-	if rpc.Reason(err) != rpc.Unmasks {
+	if rpc.Reason(err) != rpc.Unmasks && !errors.Is(err, jobfile.ErrUnconfirmed) {
 		return err
 	}
 	return usererr.WithHint(err, hintOf(err)+" to "+command)
