@@ -119,7 +119,9 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	r.warnOfAbsentHistory(values, &warnings)
+	if err := r.checkHistory(values, &warnings); err != nil {
+		return Answer{}, err
+	}
 	for i := range r.texts {
 		r.texts[i].encode(rows[0], &warnings)
 	}
@@ -145,8 +147,9 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	return Answer{Outputs: outputs, Warnings: warnings.Lines()}, nil
 }
 
-// warnOfAbsentHistory accepts a feature that is given as missing, as it is for a new customer.
-func (r *Release) warnOfAbsentHistory(values map[string]any, w *predictor.Warnings) {
+// checkHistory requires all history features or, unless the model forecasts, none. A feature may be
+// given as missing, as it is for a new customer.
+func (r *Release) checkHistory(values map[string]any, w *predictor.Warnings) error {
 	var absent []string
 	given := false
 	for _, c := range r.model.Schema.Columns {
@@ -156,12 +159,15 @@ func (r *Release) warnOfAbsentHistory(values map[string]any, w *predictor.Warnin
 			absent = append(absent, c.Name)
 		}
 	}
-	if absent != nil && given {
-		w.AddNote("history: predicted without " + strings.Join(absent, ", ") +
-			"; pass all history features, with an empty value for any that is unknown")
-	} else if absent != nil {
+	switch {
+	case absent == nil:
+	case given || predictor.Forecasts(r.model.Schema):
+		return fmt.Errorf("history: the inputs lack %s; pass all history features, with an empty "+
+			"value for any that is unknown, or predict with a node", strings.Join(absent, ", "))
+	default:
 		w.AddNote(predictor.NoHistory)
 	}
+	return nil
 }
 
 // read converts input values, keyed by column name, to one row of the model's schema. It processes

@@ -322,7 +322,11 @@ func TestUnusualLevels(t *testing.T) {
 		if who == 4 {
 			f[0] = 7
 		}
+		err := r.CheckGiven([]schemas.Row{row})
 		got := strings.Join(r.Complete(x, []schemas.Row{row}, time.Time{}), "")
+		if err != nil {
+			got = err.Error()
+		}
 		if !strings.Contains(got, want) || who == 1 && (got != "" || f[5] != 0 || f[6] != 50) {
 			t.Errorf("entity %v has features %v and warnings %q, want %q", who, f, got, want)
 		}

@@ -27,7 +27,6 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 		for k, entity := range r.schema.History.By {
 			features := r.Features(row)[k*r.width:][:r.width]
 			if slices.ContainsFunc(features, isGiven) {
-				warn(r.checkGiven(features))
 				continue
 			}
 			latest = max(latest, at)
@@ -57,13 +56,21 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 // Positions among the features of a series; see schemas.HistoryColumns.
 const mean7At, levelAt, scaleAt = 0, 5, 6
 
-// checkGiven returns a warning if the features that a request brings cannot be complete.
-func (r *Recipe) checkGiven(features []float64) string {
-	hasScale := isGiven(features[scaleAt]) || r.columns[levelAt].LongTail
-	if r.season == 0 || isGiven(features[levelAt]) && hasScale {
-		return ""
+// CheckGiven returns an error if a row of a series brings features, but not its level and scale.
+func (r *Recipe) CheckGiven(rows []schemas.Row) error {
+	if r.season == 0 {
+		return nil
 	}
-	return "history: the level or scale is missing; send all history features or none"
+	for i, row := range rows {
+		for features := range slices.Chunk(r.Features(row), r.width) {
+			hasScale := isGiven(features[scaleAt]) || r.columns[levelAt].LongTail
+			if slices.ContainsFunc(features, isGiven) && !(isGiven(features[levelAt]) && hasScale) {
+				return fmt.Errorf("history: row %d lacks the level or scale; send all history features "+
+					"or none", i+1)
+			}
+		}
+	}
+	return nil
 }
 
 // checkLevel says why the level of entity number k is unreliable. It returns "" if the level is

@@ -58,6 +58,15 @@ func (g *Grid) Plan(row schemas.Row) error {
 	return nil
 }
 
+// CheckUsed returns an error if there are plans, but none applies to any forecast.
+func (g *Grid) CheckUsed() error {
+	if g.unused == 0 || len(g.plans) > 0 {
+		return nil
+	}
+	return fmt.Errorf("no row of the plans is for a series with recent sales and for %s to %s",
+		g.table.Date(g.table.End()), g.table.Date(g.table.End()+g.steps-1))
+}
+
 // Rows returns a series' rows for Recipe.Complete, one for each step.
 func (g *Grid) Rows(s *Series) (rows []schemas.Row) {
 	for step := g.table.End(); step < g.table.End()+g.steps; step++ {

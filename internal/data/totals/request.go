@@ -21,8 +21,6 @@ func (r *Recipe) Complete(t *Table, rows []schemas.Row) (warnings []string) {
 	for _, row := range rows {
 		if !slices.ContainsFunc(row[r.lead:], isGiven) {
 			r.complete(t, row, warn)
-		} else if slices.ContainsFunc(row[r.lead:][:scaleAt+1], math.IsNaN) {
-			warn("history: the lead, level or scale is missing; send all history features or none")
 		}
 	}
 	if t.from > 0 {
@@ -30,6 +28,18 @@ func (r *Recipe) Complete(t *Table, rows []schemas.Row) (warnings []string) {
 			"memory in its configuration")
 	}
 	return warnings
+}
+
+// CheckGiven returns an error if a row brings features, but not its lead, level and scale.
+func (r *Recipe) CheckGiven(rows []schemas.Row) error {
+	for i, row := range rows {
+		features := row[r.lead:]
+		if slices.ContainsFunc(features, isGiven) && slices.ContainsFunc(features[:scaleAt+1], math.IsNaN) {
+			return fmt.Errorf("history: row %d lacks the lead, level or scale; send all history "+
+				"features or none", i+1)
+		}
+	}
+	return nil
 }
 
 // Positions among the features; see schemas.HistoryColumns.

@@ -34,9 +34,9 @@ var ErrEncoding = errors.New("the text is not UTF-8")
 // as rows. Those errors include advice on what to do.
 var ErrOtherFile = errors.New("the file type is not supported")
 
-// ErrOtherRows is wrapped by the error about a batch prediction file that lacks most of the model's
-// inputs.
-var ErrOtherRows = errors.New("the file lacks most of the model's input columns")
+// ErrOtherRows is wrapped by the error about a batch prediction file that lacks inputs of the model,
+// if the AsIs option could accept it.
+var ErrOtherRows = errors.New("the file lacks input columns of the model")
 
 // ErrIncompleteEvent is wrapped by the error for a posted event that has no visitor, or has neither
 // an item nor a search term.

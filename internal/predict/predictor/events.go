@@ -28,23 +28,15 @@ const maxReranked = 400_000
 // IsEvents reports whether m is the recommender of an event log.
 func IsEvents(m *model.Model) bool { return schemas.IsEventLog(m.Schema) && IsBaskets(m) }
 
-// checkEventOptions validates q.Target and q.Rerank. It clears the options that do not apply.
-func (r *Release) checkEventOptions(q *Request, w *Warnings) error {
+// checkEventOptions validates q.Target and q.Rerank. With q.Rerank, it clears q.Items.
+func (r *Release) checkEventOptions(q *Request) error {
 	if q.Target == nil && q.Rerank == nil {
 		return nil
 	}
-	if !IsEvents(r.model) {
-		const ignored = "parameter %s: ignored because the model was not trained on an event log"
-		if q.Target != nil {
-			w.AddNote(fmt.Sprintf(ignored, Target))
-		}
-		if q.Rerank != nil {
-			w.AddNote(fmt.Sprintf(ignored, Rerank))
-		}
-		q.Target, q.Rerank = nil, nil
-		return nil
-	}
 	switch {
+	case !IsEvents(r.model):
+		return errors.New("the model was not trained on an event log; omit the parameters target and " +
+			"rerank")
 	case q.Target != nil && q.Target != TargetView && q.Target != TargetPurchase:
 		return fmt.Errorf("parameter %s is %.40q; expected %s or %s", Target, fmt.Sprint(q.Target),
 			TargetView, TargetPurchase)

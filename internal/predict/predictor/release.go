@@ -123,7 +123,7 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 		return r.generate(q, w)
 	}
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
-	if err := r.checkEventOptions(&q, w); err != nil {
+	if err := r.checkEventOptions(&q); err != nil {
 		return nil, usererr.WithKind(err, ErrRequest)
 	}
 	requested, err := task.WithItems(r.task, q.Items)
@@ -181,3 +181,7 @@ func (r *Release) answer(
 func (r *Release) Evaluate(x, y []float32) model.Evaluation {
 	return task.Evaluate(r.task, r.predictor, r.model.Network.Outputs(), x, y)
 }
+
+// Forecasts reports whether a model predicts a series from its history. Without that history, it
+// does not know the series' level or scale.
+func Forecasts(s *schemas.Schema) bool { return s.History != nil && s.History.Horizon != "" }

@@ -7,6 +7,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
+// CheckGiven returns an error if the history features that a request's rows bring are incomplete.
+func (l *Lookup) CheckGiven(rows []schemas.Row) error {
+	if l.OfTotals == nil {
+		return l.Recipe.CheckGiven(rows)
+	}
+	return l.OfTotals.CheckGiven(rows)
+}
+
 // Complete sets the history features of a request's rows, and returns warnings for the client.
 func (l *Lookup) Complete(rows []schemas.Row, now time.Time) (warnings []string, err error) {
 	if l.OfTotals == nil {

@@ -113,9 +113,10 @@ func TestRerankReturnsEveryCandidate(t *testing.T) {
 			t.Errorf("%.40s: %d %s", parameters, w.Code, w.Body)
 		}
 	}
-	got := newBasketShop(t).offer("customer=c2", `"target":"view","rerank":"i1"`).warnings
-	if strings.Count(got, "not trained on an event log") != 2 {
-		t.Errorf("a purchase log warns: %q", got)
+	w := ask(shopOf(t, 3, groceries...).handler(), "POST", inferPath,
+		historyRequest("tea", `{"rerank":"milk"}`), nil)
+	if w.Code != 400 || !strings.Contains(w.Body.String(), "not trained on an event log") {
+		t.Errorf("a purchase log: %d %s", w.Code, w.Body)
 	}
 }
 

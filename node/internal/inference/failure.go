@@ -21,13 +21,15 @@ const (
 	failedOrigin   = "origin"  // the web page's origin is not allowed
 	failedHost     = "host"    // the Host header does not name this machine
 	failedEncoder  = "encoder" // the model's text encoder is still being downloaded
+	failedHistory  = "history" // the node cannot read the rows that the model needs
 	failedBusy     = "busy"    // too many texts are waiting to be generated
 	failedOther    = "other"
 )
 
 // failureReasons lists all failure reasons.
 var failureReasons = []string{failedBody, failedEncoding, failedSize, failedInputs, failedOutputs,
-	failedModel, failedToken, failedOrigin, failedHost, failedEncoder, failedBusy, failedOther}
+	failedModel, failedToken, failedOrigin, failedHost, failedEncoder, failedHistory, failedBusy,
+	failedOther}
 
 // requestError is an error annotated with a failure reason.
 type requestError struct {
@@ -60,7 +62,7 @@ var failureCodes = map[string]int{
 	failedModel: http.StatusNotFound, failedToken: http.StatusUnauthorized,
 	failedOrigin: http.StatusForbidden, failedHost: http.StatusForbidden,
 	failedEncoder: http.StatusServiceUnavailable, failedOther: http.StatusInternalServerError,
-	failedBusy: http.StatusTooManyRequests,
+	failedBusy: http.StatusTooManyRequests, failedHistory: http.StatusServiceUnavailable,
 }
 
 // fail sends an error response. For prediction requests, it also increments the failure metric.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"choir.example/internal/data/growth"
@@ -128,13 +127,12 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err := s.deps.checkKeys(growth.Schema(), outcomes); err != nil {
 		return nil, err
 	}
-	warning, err := checkHistoryKeys(growth.Schema(), outcomes)
-	if err != nil {
+	if err := checkHistoryKeys(growth.Schema(), outcomes); err != nil {
 		return nil, err
 	}
+	warning := ""
 	if guests > 0 {
-		warning = strings.TrimSuffix(format.Count(guests, "row")+" without a customer skipped; "+
-			warning, "; ")
+		warning = format.Count(guests, "row") + " without a customer skipped"
 	}
 	if outcomes == nil {
 		return &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Warning: warning}, nil
@@ -227,8 +225,10 @@ func (s *Server) recordOutcomes(
 	}
 	if len(labelledRows) > 0 {
 		// Cached rows have no history features. No row's own label is part of its history.
-		current.historyFeatures.complete(labelledRows, cmp.Or(p.at, s.deps.Now()))
-		s.stats.recordOutcomes(current, labelledRows)
+		_, err := current.historyFeatures.complete(labelledRows, cmp.Or(p.at, s.deps.Now()))
+		if err == nil {
+			s.stats.recordOutcomes(current, labelledRows)
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ func TestFeedbackBecomesHistoryAndCanariesUseIt(t *testing.T) {
 	}
 }
 
-func TestFeedbackForAnEventWarnsOfAMissingKey(t *testing.T) {
+func TestFeedbackForAnEventNeedsTheKey(t *testing.T) {
 	s := answeringServer(t)
 	own := withKey(nodetest.Payments(t, nodetest.PaymentHistory,
 		`"labelDelay":"7d","history":{"by":["terminal"]},`))
@@ -74,9 +74,10 @@ func TestFeedbackForAnEventWarnsOfAMissingKey(t *testing.T) {
 	for _, key := range []string{"", `{"name":"id","datatype":"INT64","shape":[1],"data":[7]},`} {
 		id := predictionOf(t, s,
 			`{"inputs":[`+key+`{"name":"customer","datatype":"BYTES","shape":[1],"data":["c"]}]}`)
-		taken := fedtest.Must(s.addFeedback(Feedback{PredictionID: id, Outcome: true}))
-		if taken.Examples != 1 || strings.Contains(taken.Warning, "lacks id") != (key == "") {
-			t.Errorf("with the key %q: %+v", key, taken)
+		taken, err := s.addFeedback(Feedback{PredictionID: id, Outcome: true})
+		if strings.Contains(fmt.Sprint(err), "lacks id") != (key == "") ||
+			key != "" && (err != nil || taken.Examples != 1) {
+			t.Errorf("with the key %q: %+v, %v", key, taken, err)
 		}
 	}
 }

@@ -9,12 +9,12 @@ import (
 )
 
 // checkHistoryKeys finds feedback that lacks part of the key of a table with history. An import
-// cannot replace such a row, so the history would count it twice. That is an error for a series,
-// whose level it corrupts, and a warning for events. Call it before filling in missing times.
-func checkHistoryKeys(own *schemas.Schema, outcomes []outcome) (warning string, _ error) {
+// cannot replace such a row, so the history would count it twice. Call it before filling in missing
+// times.
+func checkHistoryKeys(own *schemas.Schema, outcomes []outcome) error {
 	keys := schemas.NewKeys(own)
 	if own.History == nil || keys == nil {
-		return "", nil
+		return nil
 	}
 	for _, o := range outcomes {
 		var missing []string
@@ -26,15 +26,11 @@ func checkHistoryKeys(own *schemas.Schema, outcomes []outcome) (warning string, 
 		if missing == nil {
 			continue
 		}
-		problem := fmt.Sprintf("row %d of the prediction lacks %s from the table's key, so the history "+
-			"would count it twice after an import", o.row+1, strings.Join(missing, ", "))
-		if own.History.Horizon == "" {
-			return problem + "; include the key in future predictions", nil
-		}
-		return "", fmt.Errorf("%s; predict again with %s, and send feedback for that prediction",
-			problem, strings.Join(keys.Columns(), ", "))
+		return fmt.Errorf("row %d of the prediction lacks %s from the table's key, so the history would "+
+			"count it twice after an import; predict again with %s, and send feedback for that prediction",
+			o.row+1, strings.Join(missing, ", "), strings.Join(keys.Columns(), ", "))
 	}
-	return "", nil
+	return nil
 }
 
 // sumsOrders reports whether a model forecasts the totals of customers' orders. Its predictions are

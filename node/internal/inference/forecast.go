@@ -47,6 +47,7 @@ type forecaster struct {
 	release        *release
 	steps          int
 	shared, logged bool
+	asIs           bool // accept plans of which none applies
 	recipe         *totals.Recipe
 	table          *totals.Table
 	grid           *totals.Grid
@@ -99,9 +100,11 @@ func (f *forecaster) readQuery(query url.Values) error {
 			f.shared = value == sharedAnswer
 		case name == logParameter && (value == "true" || value == "false"):
 			f.logged = value == "true"
+		case name == "as_is" && (value == "true" || value == "false"):
+			f.asIs = value == "true"
 		default:
-			return fmt.Errorf("query: %.40q is %.40q; expected next=N, answer=shared or log=false", name,
-				value)
+			return fmt.Errorf("query: %.40q is %.40q; expected next=N, answer=shared, log=false or "+
+				"as_is=true", name, value)
 		}
 	}
 	if f.steps < 1 || f.steps > horizon {
@@ -129,9 +132,17 @@ func (f *forecaster) readPlans(body []byte) error {
 	if err != nil {
 		return err
 	}
-	return plansfile.Read(bytes.NewReader(body), "plans", readers.Format(src.Format), src.CSV,
+	err = plansfile.Read(bytes.NewReader(body), "plans", readers.Format(src.Format), src.CSV,
 		scoring.WithTableOptions(m.Schema, f.table.Schema()), func(text string) { f.warn(text) },
 		func(_ *readers.Scoring, row schemas.Row) error { return f.grid.Plan(row) })
+	if err != nil || f.asIs {
+		return err
+	}
+	if err := f.grid.CheckUsed(); err != nil {
+		return fmt.Errorf("%w; check the ids and the order of day and month (--dates), or forecast "+
+			"with the usual values by adding as_is=true (--as-is)", err)
+	}
+	return nil
 }
 
 func (f *forecaster) warn(texts ...string) {

@@ -57,6 +57,8 @@ func TestForecastRequests(t *testing.T) {
 	}{
 		{"?next=2", plan, 200, `"steps":["2024-01-04","2024-01-05"],"series":[{"id":{"item":"jam"}`},
 		{"", plan, 200, "lack values for 5 forecasts"},
+		{"", strings.Replace(plan, "01-04", "04-01", 1), 400, "no row of the plans"},
+		{"?as_is=true", strings.Replace(plan, "01-04", "04-01", 1), 200, "lack values for 6"},
 		{"", "", 400, "needs plans"},
 		{"?next=4", plan, 400, "expected 1 to 3 steps"},
 		{"?nxet=2", plan, 400, "expected next=N"},
@@ -65,5 +67,30 @@ func TestForecastRequests(t *testing.T) {
 		if w.Code != c.code || !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%q with %q: %d %s", c.query, c.body, w.Code, w.Body)
 		}
+	}
+}
+
+func TestForecastsNeedAllFeaturesOrNone(t *testing.T) {
+	s := answeringServer(t)
+	useForecast(t, s, teaLines)
+	schema := s.models()["toy"].model.Schema
+	feature := schema.Columns[len(schema.Columns)-1].Name
+	w := ask(s.handler(), "POST", inferPath, `{"inputs":[{"name":"`+feature+
+		`","datatype":"FP64","shape":[1],"data":[1]}]}`, s.token.show)
+	if w.Code != 400 || !strings.Contains(w.Body.String(), "all history features or none") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}
+
+func TestForecastsFailWithoutTheirRows(t *testing.T) {
+	s := answeringServer(t)
+	useForecast(t, s, teaLines)
+	if err := s.deps.Store.Close(); err != nil {
+		t.Fatal(err)
+	}
+	w := ask(s.handler(), "POST", inferPath,
+		`{"inputs":[{"name":"item","datatype":"BYTES","shape":[1],"data":["tea"]}]}`, s.token.show)
+	if w.Code != 503 || !strings.Contains(w.Body.String(), "cannot read its rows") {
+		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

@@ -98,7 +98,7 @@ func asStatus(err error) error {
 		code = codes.NotFound
 	case failedToken:
 		code = codes.Unauthenticated
-	case failedEncoder:
+	case failedEncoder, failedHistory:
 		code = codes.Unavailable
 	case failedBusy:
 		code = codes.ResourceExhausted

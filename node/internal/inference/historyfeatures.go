@@ -1,10 +1,12 @@
 package inference
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/predictor"
 	"choir.example/node/internal/historycache"
 )
 
@@ -40,25 +42,39 @@ func (h *historyFeatures) lookup() (*historycache.Lookup, error) {
 // That request reports any error. Totals wait for a request, because a change may need a whole pass.
 func (h *historyFeatures) prepare() {
 	if h != nil && !schemas.HasTotals(h.schema) {
-		h.complete(nil, time.Time{})
+		_, _ = h.complete(nil, time.Time{})
 	}
 }
 
-// complete sets the history features of a request's rows, and returns warnings. A table that cannot
-// be read does not stop predictions.
-func (h *historyFeatures) complete(rows []schemas.Row, now time.Time) (warnings []string) {
+// complete sets the history features of a request's rows, and returns warnings.
+func (h *historyFeatures) complete(rows []schemas.Row, now time.Time) (warnings []string, _ error) {
 	if h == nil {
-		return nil
+		return nil, nil
 	}
 	l, err := h.lookup()
+	if err := l.CheckGiven(rows); err != nil {
+		return nil, newRequestError(failedInputs, err)
+	}
 	if err == nil {
 		warnings, err = l.Complete(rows, now)
 	}
 	if err != nil {
-		return []string{"history: the node cannot read its rows; predicted without them; see choir " +
-			"node status"}
+		return nil, newRequestError(failedHistory, errHistory)
 	}
-	return warnings
+	return warnings, nil
+}
+
+var errHistory = errors.New("history: the node cannot read its rows; see choir node status")
+
+// completeOnline is like complete, but an unreadable table stops only forecasts. A checkout is better
+// served with the prediction for a new customer than with none.
+func (h *historyFeatures) completeOnline(rows []schemas.Row, now time.Time) ([]string, error) {
+	warnings, err := h.complete(rows, now)
+	if errors.Is(err, errHistory) && !predictor.Forecasts(h.schema) {
+		return []string{"history: the node cannot read its rows; predicted without them; see choir " +
+			"node status"}, nil
+	}
+	return warnings, err
 }
 
 // clear removes the features from rows that wait for feedback, so that none outlives an erasure.

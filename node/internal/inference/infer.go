@@ -307,7 +307,11 @@ func (r *release) features(
 	if space.ownedItems, err = r.histories.complete(rows, space.lists, now, warnings); err != nil {
 		return nil, nil, 0, newRequestError(failedInputs, err)
 	}
-	for _, note := range r.historyFeatures.complete(rows, now) {
+	notes, err := r.historyFeatures.completeOnline(rows, now)
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	for _, note := range notes {
 		warnings.AddNote(note)
 	}
 	var cut int

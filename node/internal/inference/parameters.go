@@ -1,8 +1,10 @@
 package inference
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/predict/predictor"
@@ -10,14 +12,19 @@ import (
 
 const onlyNewParameter, logParameter = "only_new", "log"
 
-// knownParameters lists the request parameters that do not cause a warning. The last two have no
-// effect, but MLServer clients send them with every request.
-var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
-	onlyNewParameter, predictor.Target, predictor.Rerank, logParameter, "binary_data_output",
-	"content_type", "headers"}
+// choirParameters lists the request parameters that have an effect.
+var choirParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
+	onlyNewParameter, predictor.Target, predictor.Rerank, logParameter}
+
+// knownParameters adds those that other clients, such as MLServer's, send with every request.
+var knownParameters = slices.Concat(choirParameters,
+	[]string{"binary_data_output", "content_type", "headers"})
 
 // question converts a request's parameters to prediction options.
 func (r *inferRequest) question() (predictor.Request, error) {
+	if err := r.checkParameters(); err != nil {
+		return predictor.Request{}, err
+	}
 	value := parameter(r.Parameters, onlyNewParameter)
 	onlyNew, ok := value.(bool)
 	if !ok && value != nil {
@@ -30,30 +37,47 @@ func (r *inferRequest) question() (predictor.Request, error) {
 		Rerank:     parameter(r.Parameters, predictor.Rerank)}, nil
 }
 
-// warnUnknownParameters adds a warning if the request has unknown parameters. An unknown parameter
-// is not an error, because the protocol lets clients and proxies add their own. Earlier versions of
-// choir also accepted any parameter.
-func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
-	object, ok := r.Parameters.(map[string]any)
-	if list, isList := r.Parameters.([]any); !ok && r.Parameters != nil && (!isList || len(list) > 0) {
-		w.AddNote("parameters: ignored because the value is not an object")
-	}
-	var unknown []string
-	for name, value := range object {
-		if value != nil && !slices.Contains(knownParameters, name) {
-			unknown = append(unknown, name)
+// checkParameters rejects parameters that were meant for choir, but would have no effect.
+func (r *inferRequest) checkParameters() error {
+	switch v := r.Parameters.(type) {
+	case nil, map[string]any:
+	default:
+		if list, ok := v.([]any); !ok || len(list) > 0 { // PHP encodes an empty object as []
+			return errors.New("parameters: expected an object")
 		}
 	}
+	const minLength = 5 // shorter names resemble each other by chance
+	for _, name := range r.unknownParameters() {
+		meant := nearest.Word(name, choirParameters)
+		if meant != "" && len(name) >= minLength || strings.EqualFold(name, meant) && name != "" {
+			return fmt.Errorf("parameter %q is unknown; did you mean %s?", name, meant)
+		}
+	}
+	return nil
+}
+
+// unknownParameters returns the names of the unknown parameters, shortened and sorted.
+func (r *inferRequest) unknownParameters() (names []string) {
+	object, _ := r.Parameters.(map[string]any)
+	for name, value := range object {
+		if value != nil && !slices.Contains(knownParameters, name) {
+			names = append(names, fmt.Sprintf("%.40s", name))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// warnUnknownParameters adds a warning if the request has unknown parameters. They are not an error,
+// because the protocol lets clients and proxies add their own.
+func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
+	unknown := r.unknownParameters()
 	if len(unknown) == 0 {
 		return
 	}
-	name := fmt.Sprintf("%.40s", slices.Min(unknown))
-	line := fmt.Sprintf("parameter %q is unknown and was ignored", name)
+	line := fmt.Sprintf("parameter %q is unknown and was ignored", unknown[0])
 	if len(unknown) > 1 {
 		line += fmt.Sprintf(" (%d unknown parameters in total)", len(unknown))
-	}
-	if suggestion := nearest.Word(name, knownParameters); suggestion != "" {
-		line += "; did you mean " + suggestion + "?"
 	}
 	w.AddNote(line)
 }

@@ -42,8 +42,6 @@ func TestItemsInRequests(t *testing.T) {
 			`parameter candidates: "new" is not a known item, ` +
 				`so the model never recommends it (2 unknown items in total)`},
 		{"tea", `{"exclude":"new","k":1}`, "oat milk", `parameter exclude: "new" is not a known item`},
-		{"tea", `{"exlude":"oat milk","k":1}`, "oat milk",
-			`parameter "exlude" is unknown and was ignored; did you mean exclude?`},
 		{"tea", `{"content_type":"np","k":1}`, "oat milk", ""},
 	} {
 		w := ask(s.handler(), "POST", inferPath, historyRequest(c.history, c.parameters), nil)
@@ -81,7 +79,8 @@ func TestParametersWithoutEffect(t *testing.T) {
 	s, _ := toyServer(t)
 	for parameters, want := range map[string]string{
 		`{"exclude":"a"}`: "the model is not a recommender",
-		`"exclude"`:       "parameters: ignored because the value is not an object",
+		`[]`:              "",
+		`{"lang":"en"}`:   "is unknown and was ignored",
 		`{"a":1,"b":2}`:   "(2 unknown parameters in total)",
 		`{"k":10}`:        ""} {
 		w := ask(s.handler(), "POST", inferPath,
@@ -89,6 +88,17 @@ func TestParametersWithoutEffect(t *testing.T) {
 		if body := w.Body.String(); w.Code != 200 || !strings.Contains(body, want) ||
 			strings.Contains(body, "warnings") != (want != "") {
 			t.Errorf("%s: %d %s", parameters, w.Code, body)
+		}
+	}
+}
+
+func TestMistakenParametersAreRefused(t *testing.T) {
+	s := shopOf(t, 3, groceries...)
+	for parameters, want := range map[string]string{`"exclude"`: "expected an object",
+		`{"exlude":"milk"}`: "did you mean exclude?", `{"K":1}`: "did you mean k?"} {
+		w := ask(s.handler(), "POST", inferPath, historyRequest("tea", parameters), nil)
+		if w.Code != 400 || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%s: %d %s", parameters, w.Code, w.Body)
 		}
 	}
 }

@@ -135,7 +135,11 @@ func (s *Server) scoreBatch(
 	if err != nil {
 		return a, err
 	}
-	notes, cut := m.historyFeatures.complete(rows, s.deps.Now()), 0
+	notes, err := m.historyFeatures.complete(rows, s.deps.Now())
+	if err != nil {
+		return a, err
+	}
+	cut := 0
 	p := s.identify(m, rows, q.Identifiers)
 	logged := s.startRecording(m, &p, p.extended)
 	if logged != nil {

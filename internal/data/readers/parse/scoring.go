@@ -202,7 +202,8 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 
 // checkInputs returns the indexes of the model's input columns that are absent from a file for
 // batch prediction. It returns an error if a required input is absent, or if all inputs are. Unless
-// the AsIs option is set, it also returns an error if most inputs are absent.
+// the AsIs option is set, it also returns an error if most inputs are absent, if only some history
+// features are, or if an unknown column may be an absent input under another name.
 func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, sc := f.schema, f.fields.config.scoring
 	all, absent := sc.inputs(s, has)
@@ -219,9 +220,14 @@ func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []i
 	case required >= 0:
 		err = fmt.Errorf("the file lacks the column %q, which the model requires", names[required])
 		return nil, usererr.WithKind(err, validate.ErrMissingColumn)
+	case f.fields.config.AsIs:
 	case len(absent) > 0 && len(unknown) > 0:
-		f.skipped.Warnings = append(f.skipped.Warnings,
-			validate.AliasHint(s, absent, unknown, header))
+		return nil, usererr.WithKind(errors.New(validate.AliasHint(s, absent, unknown, header)),
+			validate.ErrOtherRows)
+	case slices.ContainsFunc(absent, func(k int) bool { return s.Columns[k].FromHistory }):
+		err = fmt.Errorf("the file has only some of the history features; it lacks %.200s",
+			strings.Join(names, ", "))
+		return nil, usererr.WithKind(err, validate.ErrOtherRows)
 	}
 	f.skipped.Absent = names
 	for _, k := range schemas.AbsentColumns(s, has) {
@@ -343,7 +349,7 @@ func (f *LineReader) readInputs(
 		line, row, err := f.readRow(f.parseInputs)
 		ended := isFatal(err)
 		if f.objects > 0 && (ended || f.objects >= keySample && !sc.keysChecked) {
-			sc.keysChecked, f.skipped.Warnings = true, nil
+			sc.keysChecked = true
 			if _, wrong := f.checkInputs(f.everSeen, f.skipped.Further, nil); wrong != nil {
 				return line, nil, fmt.Errorf("%s: %w", f.name, wrong)
 			}

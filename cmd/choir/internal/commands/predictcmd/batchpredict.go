@@ -95,7 +95,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	}
 	defer file.Close()
 	out := &predictionWriter{w: t.Out, scorer: s, asJSON: c.JSON(), buffering: size > 0,
-		sampler: skew.NewSampler(s.Schema), lacksHistory: c.isModelFile()}
+		sampler: skew.NewSampler(s.Schema), lacksHistory: c.isModelFile(), asIs: c.AsIs}
 	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(both, func() { file.Close() }) // interrupts a blocked read from a pipe
@@ -247,6 +247,7 @@ type predictionWriter struct {
 	scorer  *scorer
 	sampler *skew.Sampler
 	asJSON  bool
+	asIs    bool
 	// buffering is true if the first write is delayed until maxBufferedBytes of output are pending.
 	buffering bool
 
@@ -284,6 +285,10 @@ func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) e
 		o.truncatedTexts += a.Cut
 		o.notes = mergeNotes(o.notes, a.Notes)
 		o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
+		if o.lacksHistory && len(b.values) > 0 && predictor.Forecasts(o.scorer.Schema) && !o.asIs {
+			return usererr.WithHint(errors.New("a model file has no earlier rows to forecast from"),
+				"predict with a node, or add the history features as columns; for new items, add --as-is")
+		}
 		if o.buffering && !o.started && len(o.pending) < maxBufferedBytes {
 			continue
 		}
@@ -348,7 +353,7 @@ func (o *predictionWriter) writeAbortRow(err error) error {
 }
 
 func (o *predictionWriter) warn(t *cli.Terminal) {
-	if o.lacksHistory {
+	if o.lacksHistory && !predictor.Forecasts(o.scorer.Schema) {
 		fmt.Fprintf(t.Err, "warning: %s\n", predictor.NoHistory)
 	}
 	for _, note := range o.notes {

@@ -52,56 +52,91 @@ func (c *Command) forecast(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage("standard input can hold the plans of only one node",
 			"pass a file, or add --node NAME")
 	}
-	var all []nodeForecast
+	// Nodes log forecasts, so check all plans before the first request.
+	var requests []*forecastRequest
 	for _, shop := range shops {
-		own := *c
-		own.Flag = shop.Flag
-		f, err := own.forecastOn(ctx, t, shop.Name)
-		if err != nil && shop.Name != "" {
-			err = fmt.Errorf("node %s: %w", shop.Name, err)
+		r := &forecastRequest{Command: *c, shop: shop.Name, t: t}
+		r.Flag = shop.Flag
+		if err := r.prepare(ctx); err != nil {
+			return r.explain(ctx, err)
 		}
+		requests = append(requests, r)
+	}
+	hasPlans := func(r *forecastRequest) bool { return !r.foreign }
+	if !slices.ContainsFunc(requests, hasPlans) && !c.AsIs {
+		return usererr.WithHint(errors.New("all rows of the plans name other shops"),
+			"check the shops' spelling, or add --as-is to forecast with the usual values")
+	}
+	var all []nodeForecast
+	for _, r := range requests {
+		f, err := r.send(ctx)
 		if err != nil {
-			return interruptedError(ctx, err)
+			return r.explain(ctx, err)
 		}
 		all = append(all, f)
 	}
 	return writeForecasts(t.Out, all, c.JSON())
 }
 
-func (c *Command) forecastOn(ctx context.Context, t *cli.Terminal, node string) (nodeForecast, error) {
-	s, err := c.nodeScorer(ctx, t)
-	if err != nil {
-		return nodeForecast{}, err
+// forecastRequest asks one node for its forecast.
+type forecastRequest struct {
+	Command
+	shop    string // empty if only one node is asked
+	t       *cli.Terminal
+	served  *scorer
+	plans   []byte
+	foreign bool // see readPlans
+}
+
+func (r *forecastRequest) prefix() string {
+	if r.shop == "" {
+		return ""
 	}
-	f, prefix := nodeForecast{node: names.Display(node), schema: s.Schema}, ""
-	if node != "" {
-		prefix = "node " + node + ": "
+	return "node " + r.shop + ": "
+}
+
+func (r *forecastRequest) warn(text string) {
+	fmt.Fprintf(r.t.Err, "warning: %s%s\n", r.prefix(), text)
+}
+
+func (r *forecastRequest) explain(ctx context.Context, err error) error {
+	return interruptedError(ctx, fmt.Errorf("%s%w", r.prefix(), err))
+}
+
+// prepare finds the node's model and reads its plans.
+func (r *forecastRequest) prepare(ctx context.Context) (err error) {
+	if r.served, err = r.nodeScorer(ctx, r.t); err != nil {
+		return err
 	}
-	warn := func(text string) { fmt.Fprintf(t.Err, "warning: %s%s\n", prefix, text) }
-	if err := c.checkForecast(s.Schema); err != nil {
-		return f, err
+	if err := r.checkForecast(r.served.Schema); err != nil {
+		return err
 	}
-	plans, err := c.readPlans(ctx, t, s, warn)
-	if err != nil {
-		return f, err
-	}
-	path := fmt.Sprintf("%s/forecast?next=%d&log=%t", c.modelPath(ctx, c.node), *c.Next, !c.NoLog)
-	if c.Shared {
+	r.plans, r.foreign, err = r.readPlans(ctx, r.t, r.served, r.warn)
+	return err
+}
+
+func (r *forecastRequest) send(ctx context.Context) (nodeForecast, error) {
+	f := nodeForecast{node: names.Display(r.shop), schema: r.served.Schema}
+	path := fmt.Sprintf("%s/forecast?next=%d&log=%t", r.modelPath(ctx, r.node), *r.Next, !r.NoLog)
+	if r.Shared {
 		path += "&answer=shared"
 	}
-	c.node.client.Timeout = 10 * time.Minute // the node may first have to sum its lines
-	reply, err := c.node.send(ctx, http.MethodPost, path, "text/csv", plans)
+	if r.AsIs {
+		path += "&as_is=true"
+	}
+	r.node.client.Timeout = 10 * time.Minute // the node may first have to sum its lines
+	reply, err := r.node.send(ctx, http.MethodPost, path, "text/csv", r.plans)
 	if err != nil {
 		return f, err
 	}
-	if json.Unmarshal(reply, &f.Forecast) != nil || !f.Has(*c.Next) {
+	if json.Unmarshal(reply, &f.Forecast) != nil || !f.Has(*r.Next) {
 		return f, errors.New("the node's reply does not have a forecast for each step")
 	}
 	for _, text := range f.Warnings {
-		warn(text)
+		r.warn(text)
 	}
-	fmt.Fprintf(t.Err, "%sforecast %d series from %s to %s with %s\n", prefix, len(f.Series), f.Steps[0],
-		f.Steps[len(f.Steps)-1], s.source)
+	fmt.Fprintf(r.t.Err, "%sforecast %d series from %s to %s with %s\n", r.prefix(), len(f.Series),
+		f.Steps[0], f.Steps[len(f.Steps)-1], r.served.source)
 	return f, nil
 }
 

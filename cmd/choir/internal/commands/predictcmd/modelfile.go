@@ -60,15 +60,14 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 		delete(values, history.By) // a guest
 	}
 	var got predict.Answer
-	if predictor.IsEvents(m) {
+	switch {
+	case predictor.IsEvents(m):
 		got, err = c.predictEvent(m, values)
-	} else {
+	case c.Target != "" || c.Rerank != nil:
+		err = usererr.Usage("the model was not trained on an event log", "omit --target and --rerank")
+	default:
 		got, err = release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons,
 			Filter: &predict.Filter{Exclude: c.Exclude, Candidates: c.Candidates}})
-		if c.Target != "" || c.Rerank != nil {
-			got.Warnings = append(got.Warnings,
-				"--target and --rerank are ignored because the model was not trained on an event log")
-		}
 	}
 	if err != nil {
 		return err

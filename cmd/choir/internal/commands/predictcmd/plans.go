@@ -18,24 +18,24 @@ import (
 )
 
 // readPlans returns the selected node's rows of the file of plans, as CSV that needs no format
-// options. It returns nil if there is no file.
+// options. It returns nil if there is no file. `foreign` is true if all rows name other shops.
 func (c *Command) readPlans(
 	ctx context.Context, t *cli.Terminal, s *scorer, warn func(string),
-) ([]byte, error) {
+) (_ []byte, foreign bool, _ error) {
 	if len(c.Values) == 0 {
-		return nil, nil
+		return nil, false, nil
 	}
 	kind, how, err := c.ReadOptions(c.Format)
 	if err == nil {
 		err = checkPaths(c.Values[0], t.Out)
 	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	how.Earlier = rememberedDialect(s.Dialect)
 	file, _, err := openRows(ctx, c.Values[0], &how, s.Schema)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer file.Close()
 	var body bytes.Buffer
@@ -53,12 +53,9 @@ func (c *Command) readPlans(
 		})
 	out.Flush()
 	if err != nil {
-		return nil, usererr.WithHint(err, rowsHint(err, s.Schema))
+		return nil, false, usererr.WithHint(err, rowsHint(err, s.Schema))
 	}
-	if rows > 0 && own == 0 {
-		warn("all rows of the plans name other shops; check the spelling of this one")
-	}
-	return body.Bytes(), nil
+	return body.Bytes(), rows > 0 && own == 0, nil
 }
 
 func planCells(s *schemas.Schema, columns []string, file *readers.Scoring, row schemas.Row) []string {
