@@ -25,7 +25,8 @@ func (l *life) pushONNX() bool {
 	}
 	job, text := lifeJob{growth: l.growth()}, ""
 	job.public, text = l.drawRows(100, job.growth, false)
-	return l.pushAs(job, fmt.Sprintf("testdata/onnx/orders.onnx --schema ./schema-%d.yaml --validation %s",
+	return l.pushAs(job, fmt.Sprintf(
+		"testdata/onnx/orders.onnx --as-is --schema ./schema-%d.yaml --validation %s",
 		job.growth, l.write("public.csv", "%s", text)))
 }
 

@@ -89,7 +89,7 @@ func TestCompressImages(t *testing.T) {
 		rows, variants        int
 	}{{"", "", "trains on 200 validation rows", 200, 5},
 		{c.Validation, "", "trains on 200 validation rows", 200, 5},
-		{csv(others), "8", "400 of 400 distinct validation rows are also public", 400, 5},
+		{csv(others), "8", "trains on 200 validation rows", 200, 5},
 		{csv(rows), "", "", 400, 5}, {"", "none", "", 400, 3}} {
 		c.Public, c.Student, c.Out = want.public, want.student, t.TempDir()
 		r, stderr, err := runCompress(t, command)

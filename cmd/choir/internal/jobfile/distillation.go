@@ -45,12 +45,16 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	} else if err != nil {
 		return err
 	}
-	warning := modelcompress.OverlapWarning(s, rowsOfSet(s, req.Public),
-		rowsOfSet(s, req.Validation))
-	if warning != "" {
-		fmt.Fprintln(p.Stderr, warning)
+	public := rowsOfSet(s, req.Public)
+	switch own, _ := modelcompress.Unshared(s, public, rowsOfSet(s, req.Validation)); len(own) {
+	case len(public):
+	case 0:
+		req.Public = nil
+		err = p.splitValidation(req, p.maxSetBytes(), true)
+	default:
+		req.Public, err = selectRows(req.Public, own, p.Public, limit)
 	}
-	return nil
+	return err
 }
 
 // rowsOfSet parses the rows of an encoded public data set, which must already have been validated.
@@ -67,11 +71,7 @@ func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
 // splitValidation moves some of the validation rows to the public rows that are used for
 // distillation. modelcompress.SplitValidation decides which rows to move.
 func (p *Pushed) splitValidation(req *choirv1.SubmitJobRequest, limit int, requested bool) error {
-	plain, err := readers.Decompress(bytes.NewReader(req.Validation))
-	if err != nil {
-		return err
-	}
-	lines, err := csv.NewReader(plain).ReadAll()
+	lines, err := linesOfSet(req.Validation)
 	if err != nil {
 		return err
 	}
@@ -82,19 +82,34 @@ func (p *Pushed) splitValidation(req *choirv1.SubmitJobRequest, limit int, reque
 	if len(split.Train) == 0 {
 		return nil
 	}
-	sets := map[*[]byte][]int{&req.Public: split.Train, &req.Validation: split.Gate}
-	for set, indices := range sets {
-		some := [][]string{lines[0]}
-		for _, i := range indices {
-			some = append(some, lines[i+1])
-		}
-		var out bytes.Buffer
-		if err := csv.NewWriter(&out).WriteAll(some); err != nil {
-			return err
-		}
-		if *set, err = compress(out.Bytes(), p.Validation, limit); err != nil {
-			return err
-		}
+	if req.Public, err = selectRows(req.Validation, split.Train, p.Validation, limit); err != nil {
+		return err
 	}
-	return nil
+	req.Validation, err = selectRows(req.Validation, split.Gate, p.Validation, limit)
+	return err
+}
+
+func linesOfSet(set []byte) ([][]string, error) {
+	plain, err := readers.Decompress(bytes.NewReader(set))
+	if err != nil {
+		return nil, err
+	}
+	return csv.NewReader(plain).ReadAll()
+}
+
+// selectRows returns an encoded data set with only the given rows. `path` names it in errors.
+func selectRows(set []byte, indices []int, path string, limit int) ([]byte, error) {
+	lines, err := linesOfSet(set)
+	if err != nil {
+		return nil, err
+	}
+	some := [][]string{lines[0]}
+	for _, i := range indices {
+		some = append(some, lines[i+1])
+	}
+	var out bytes.Buffer
+	if err := csv.NewWriter(&out).WriteAll(some); err != nil {
+		return nil, err
+	}
+	return compress(out.Bytes(), path, limit)
 }

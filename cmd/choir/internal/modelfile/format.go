@@ -1,11 +1,10 @@
 package modelfile
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 // FormatOf returns the format that a model file's extension implies: "onnx", "c", "h" or, by
@@ -18,10 +17,15 @@ func FormatOf(path string) string {
 	return "safetensors"
 }
 
-// WarnNotONNX prints a warning if path, which holds a safetensors file, has the extension .onnx.
-func WarnNotONNX(t *cli.Terminal, path string) {
-	if FormatOf(path) == "onnx" {
-		fmt.Fprintf(t.Err, "warning: %s is a safetensors file despite its name; to write ONNX, use "+
-			"choir model export --format onnx\n", path)
+// CheckName refuses a name whose extension promises ONNX or GGUF for a file in another format.
+func CheckName(path, format string) error {
+	switch {
+	case strings.EqualFold(filepath.Ext(path), ".gguf"):
+		return usererr.Usage("choir writes no GGUF, but the file is named "+path,
+			"choose another name; to convert an adapter for llama.cpp, see docs/how-to/language-models.md")
+	case FormatOf(path) == "onnx" && format != "onnx":
+		return usererr.Usage(path+" would not be an ONNX file, but have the format "+format,
+			"choose another name; to write ONNX, use choir model export --format onnx")
 	}
+	return nil
 }

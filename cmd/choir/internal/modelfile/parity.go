@@ -1,6 +1,7 @@
 package modelfile
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -31,20 +32,11 @@ type ParityFlags struct {
 func (f ParityFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
 
 // checkParity compares an imported model's predictions with the original model's predictions, which
-// --answers supplies, and prints the result. Without that flag, it prints warnings about likely
-// import mistakes.
+// --answers supplies, and prints the result. Without that flag, it refuses a model whose
+// import rests on assumptions, unless --as-is confirms them.
 func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	if s.Answers == "" && s.Schema == "" {
 		return nil // not an imported model, so there is nothing to compare
-	}
-	for _, u := range rows.unmatched {
-		// Without --answers, warn about every mismatch between the model's categories and the
-		// schema's. With --answers, the predictions are compared below, so most warnings are
-		// unnecessary. Still warn about categories that only the model has, because no validation
-		// row can test them.
-		if s.Answers == "" || u.Model != nil {
-			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
-		}
 	}
 	cfg, err := s.parityConfig(m, rows)
 	if err != nil {
@@ -55,17 +47,26 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 		return err
 	}
 	label, checked := m.Schema.LabelColumn(), format.Count(r.Rows, "validation row")
+	assumptions := append(s.unmatchedCategories(rows), r.Assumptions...)
 	switch {
 	case r.Mismatches > 0:
 		return usererr.WithHint(fmt.Errorf(
 			"%s: the predictions differ from the original model's on %d of %s: %s", s.Validation,
 			r.Mismatches, format.Count(r.Rows, "row"), strings.Join(r.Examples, "; ")), r.Hint)
+	case len(assumptions) > 0 && !s.AsIs:
+		hint := "correct the schema, or add --as-is if it is right"
+		if s.Answers == "" {
+			hint = "check the import with the original's predictions in --answers; or " + hint
+		}
+		return usererr.WithHint(errors.New("the predictions may differ from the original model's: "+
+			strings.Join(assumptions, ". Also, ")), hint)
 	case s.Answers == "":
 		warnOfClipping(t.Err, label, r)
 		fmt.Fprintln(t.Err, "note: the predictions were not compared with the original model's; pass "+
 			"its predictions for the validation rows with --answers")
-		for _, warning := range r.Warnings {
-			fmt.Fprintln(t.Err, "warning:", warning)
+		if r.Order != nil {
+			fmt.Fprintf(t.Err, "note: the model file has no column names, so it gets %s in this order\n",
+				parity.FormatColumns(r.Order))
 		}
 	case r.Clipped > 0:
 		fmt.Fprintf(t.Err, "the predictions match the original model's on only %d of %s\n",
@@ -75,6 +76,18 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 		fmt.Fprintf(t.Err, "the predictions match the original model's on %s\n", checked)
 	}
 	return nil
+}
+
+// unmatchedCategories describes the differences between the model's categories and the schema's.
+// Matching predictions settle them, except for a category that may have been renamed and that no
+// validation row needs to have.
+func (s Source) unmatchedCategories(rows table) (all []string) {
+	for _, u := range rows.unmatched {
+		if s.Answers == "" || u.Model != nil && u.Schema != nil {
+			all = append(all, fmt.Sprintf("column %s: %v", u.Column, u))
+		}
+	}
+	return all
 }
 
 // parityConfig returns the configuration of the parity check, including the predictions from

@@ -116,9 +116,9 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 	}
 	warnOfScaling(t.Err, path, m.Schema)
 	if !IsONNX(path) {
-		s.warnOfClassOrder(t.Err, schema.LabelColumn())
+		err = s.checkClassOrder(schema.LabelColumn())
 	}
-	return m, rows, nil
+	return m, rows, err
 }
 
 // loadWithOwnSchema reads a model file that has an embedded schema.

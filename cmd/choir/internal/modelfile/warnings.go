@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/cmd/choir/internal/workflow/parity"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -43,26 +45,36 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	}
 }
 
-// warnOfClassOrder warns if the schema may list the classes in a different order than an XGBoost or
-// LightGBM model does. These model files store no class names, so the order cannot be checked. Even
-// a comparison with the original model's predictions checks the order only if those predictions
-// name their classes.
-func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
-	const unnamed = "warning: the model file has no class names, so choir cannot check the class " +
-		"order (scikit-learn sorts classes); "
+// checkClassOrder refuses a schema that may list the classes in a different order than an XGBoost or
+// LightGBM model does. These files store no class names, so only predictions that name their classes
+// can check the order.
+func (s Source) checkClassOrder(label *schemas.Column) error {
+	const unnamed = "the model file has no class names, and "
 	byNumber := func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
+	_, unknownWord := schemas.ParseBoolean(s.Positive)
 	switch {
-	case label.Kind == schemas.Boolean && s.Positive != "" && s.Positive != "0" && s.Positive != "1":
-		fmt.Fprintf(w, unnamed+"choir assumes that --positive names the model's second class, or its "+
-			"first class for a word such as 0, no or false. If %.40q is the other class, declare "+
-			"label %s as a category\n",
-			s.Positive, label.Name)
+	case s.AsIs:
+	case label.Kind == schemas.Boolean && s.Positive != "" && unknownWord != nil:
+		return usererr.WithHint(fmt.Errorf(unnamed+"%.40q may be either of its classes", s.Positive),
+			"if it is the second class (scikit-learn sorts them), add --as-is; otherwise declare label "+
+				label.Name+" as a category")
 	case digits && slices.IsSortedFunc(label.Categories, byNumber):
-	case !slices.IsSorted(label.Categories):
-		fmt.Fprintf(w, unnamed+"the classes of label %s are not sorted in the schema. List them in the "+
-			"same order as in the classes_ attribute of the model or its label encoder\n", label.Name)
+	case !slices.IsSorted(label.Categories) && !s.namesClasses(label.Categories):
+		return usererr.WithHint(fmt.Errorf(unnamed+"the classes of label %s are not sorted in the "+
+			"schema", label.Name), "list them as in the classes_ attribute of the model or its label "+
+			"encoder; if they already are, add --as-is, or name them in the header of --answers")
 	}
+	return nil
+}
+
+// namesClasses reports whether --answers says which prediction belongs to which class.
+func (s Source) namesClasses(classes []string) bool {
+	if s.Answers == "" || s.referenceColumns() != nil {
+		return len(s.referenceColumns()) > 1
+	}
+	m, err := matrixfile.Read(s.Answers)
+	return err == nil && slices.Contains(m.Header, classes[len(classes)-1])
 }
 
 // warnOfChance warns if a model is not clearly better than a chance baseline on the rows.

@@ -35,6 +35,9 @@ Example: choir job model kinds --to kinds.safetensors`
 
 // Run fetches the model.
 func (c *modelCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := modelfile.CheckName(c.To, "safetensors"); err != nil {
+		return err
+	}
 	f, err := c.Open(t)
 	if err != nil {
 		return err
@@ -58,7 +61,6 @@ func (c *modelCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.WriteNew(path, body, c.Force); err != nil {
 		return err
 	}
-	modelfile.WarnNotONNX(t, path)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"file": path, "job": s.Name, "round": r.Round,
 			"bytes": len(body), "digest": hex.EncodeToString(r.Model)})

@@ -2,7 +2,6 @@ package modelcmd
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,7 +28,7 @@ func namesModelFile(path string) bool {
 	if info, err := os.Stat(path); err == nil {
 		return !info.IsDir()
 	}
-	return slices.Contains([]string{".safetensors", ".gguf", ".bin", ".pt", ".pth"},
+	return slices.Contains([]string{".safetensors", ".bin", ".pt", ".pth"},
 		strings.ToLower(filepath.Ext(path)))
 }
 
@@ -66,12 +65,4 @@ func writeAdapter(dir string, m *model.Model, a *peft.Adapter, force bool) (size
 		size += len(f.body)
 	}
 	return size, nil
-}
-
-// warnNotGGUF prints a warning if path has the extension .gguf. `format` is the file's real format.
-func warnNotGGUF(t *cli.Terminal, path, format string) {
-	if strings.EqualFold(filepath.Ext(path), ".gguf") {
-		fmt.Fprintf(t.Err, "warning: choir writes no GGUF, so %s has the format %s despite its name; "+
-			"to convert an adapter for llama.cpp, see docs/how-to/language-models.md\n", path, format)
-	}
 }

@@ -33,11 +33,12 @@ func TestExportAdapter(t *testing.T) {
 		{exportCommand{To: "a.safetensors"}, "a.safetensors", ""},
 		{exportCommand{To: "a", Format: "safetensors"}, "a", ""},
 		{exportCommand{To: "a", Force: true}, "a", ""},
-		{exportCommand{To: "a.gguf"}, "a.gguf", "docs/how-to/language-models.md"},
+		{exportCommand{To: "a.gguf"}, "", "writes no GGUF"},
 		{exportCommand{To: "a.onnx"}, "", "cannot be exported in the format onnx"},
 		{exportCommand{To: "b", Format: "c"}, "", "cannot be exported in the format c"},
 		{exportCommand{To: "c", Name: "plain.safetensors"}, "c", ""},
-		{exportCommand{To: "c.GGUF", Name: "plain.safetensors"}, "c.GGUF", "writes no GGUF"},
+		{exportCommand{To: "c.GGUF", Name: "plain.safetensors"}, "", "writes no GGUF"},
+		{exportCommand{To: "d.onnx", Format: "safetensors"}, "", "would not be an ONNX file"},
 	} {
 		if c.Name == "" {
 			c.Name = "lora.safetensors"

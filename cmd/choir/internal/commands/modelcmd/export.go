@@ -90,6 +90,9 @@ type exportResult struct {
 func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	mayBeFolder := c.Format == "" && !namesModelFile(c.To)
 	c.Format = cmp.Or(c.Format, modelfile.FormatOf(c.To))
+	if err := modelfile.CheckName(c.To, c.Format); err != nil {
+		return err
+	}
 	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {
 		return usererr.Usage("--prefix applies only to the formats c and h", "")
 	}
@@ -125,11 +128,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.WriteNew(c.To, out, c.Force); err != nil {
 		return err
 	}
-	warnNotGGUF(t, c.To, c.Format)
-	switch c.Format {
-	case "safetensors":
-		modelfile.WarnNotONNX(t, c.To)
-	case "onnx":
+	if c.Format == "onnx" {
 		for _, line := range onnxInputWarnings(m, c.MissingBooleans) {
 			fmt.Fprintln(t.Err, line)
 		}

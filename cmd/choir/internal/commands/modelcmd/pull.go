@@ -37,6 +37,9 @@ Example: choir model pull purchase`
 
 // Run downloads a variant.
 func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := modelfile.CheckName(c.To, "safetensors"); err != nil {
+		return err
+	}
 	f, r, err := c.get(ctx, t)
 	if err != nil {
 		return err
@@ -55,8 +58,6 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.WriteNew(path, body, c.Force); err != nil {
 		return err
 	}
-	modelfile.WarnNotONNX(t, path)
-	warnNotGGUF(t, path, "safetensors")
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"file": path, "model": r.Model, "version": r.Version,
 			"variant": v.Name, "bytes": len(body), "digest": hex.EncodeToString(v.Blob)})

@@ -106,6 +106,10 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	if c.Canary > 0 && served == nil {
+		return usererr.Usage(p.Name+" has no earlier release that the other nodes could keep",
+			"omit --canary")
+	}
 	if err := c.resolveSettings(ctx, t, f, &p, served); err != nil {
 		return err
 	}

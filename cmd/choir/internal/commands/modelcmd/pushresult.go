@@ -49,20 +49,14 @@ func pushedHint(
 	return fmt.Sprintf("run choir model rollback %s --to %d to restore it", r.Model, r.Version)
 }
 
-// printRollout prints a message if the release became a canary, or a warning if --canary had no
-// effect.
+// printRollout prints a message if the release became a canary.
 func (c *pushCommand) printRollout(w io.Writer, r *choirv1.Release) {
-	switch {
-	case r.Canary != nil:
-		fmt.Fprintf(w, "release %d is a canary: %s\n", r.Version, rolloutText(r))
-		fmt.Fprintf(w, "run choir model show %[1]s to compare the releases, and choir model promote "+
-			"%[1]s to roll out to all nodes\n",
-			r.Model)
-	case c.Canary > 0:
-		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release that nodes can "+
-			"keep, so all nodes get this one\n",
-			r.Model)
+	if r.Canary == nil {
+		return
 	}
+	fmt.Fprintf(w, "release %d is a canary: %s\n", r.Version, rolloutText(r))
+	fmt.Fprintf(w, "run choir model show %[1]s to compare the releases, and choir model promote "+
+		"%[1]s to roll out to all nodes\n", r.Model)
 }
 
 // minDegradation is the relative drop in a metric above which a pushed model triggers a warning.

@@ -127,7 +127,6 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			body, err = encoders.Attach(body, d.Schema)
 		}
 		if err == nil {
-			modelfile.WarnNotONNX(t, c.Out)
 			err = cli.WriteNew(c.Out, body, c.Force)
 		}
 		if err != nil {
@@ -195,6 +194,9 @@ func (c *Command) check() error {
 		return usererr.Usage(fmt.Sprintf("--length is %d; expected 1 to 4096", c.Length), "")
 	}
 	if err := cmp.Or(c.scheduleFlags.check(), c.checkTrees()); err != nil || c.Out == "" {
+		return err
+	}
+	if err := modelfile.CheckName(c.Out, "safetensors"); err != nil {
 		return err
 	}
 	if err := cli.CheckOverwrite(c.Out, c.Force); err != nil {

@@ -63,11 +63,16 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 	check(err)
 	teacher.Params = teacher.Network.Initial(1)
 
-	cfg := Config{Model: teacher, Validation: labelled, Student: Student{Epochs: 60},
+	cfg := Config{Model: teacher, Validation: labelled[:1], Student: Student{Epochs: 60},
 		Public: rowsWith(func(int) float64 { return math.NaN() })}
 	w, err := NewPlan(t.Context(), cfg, encoderSet{digest: encoder}, &observer{})
 	check(err)
 	student, err := w.hashed.maker.Build(t.Context(), model.VariantStudent)
+	check(err)
+	// Compare the two models on the student's training rows, which a second plan prepares.
+	cfg.Validation = labelled
+	cfg.Public = cfg.Public[:1]
+	w, err = NewPlan(t.Context(), cfg, encoderSet{digest: encoder}, &observer{})
 	check(err)
 	want, err := predictOutputs(teacher, w.eval.rows)
 	check(err)

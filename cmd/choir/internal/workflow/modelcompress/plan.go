@@ -119,10 +119,12 @@ func (b planner) studentRows() (public, validation []schemas.Row) {
 	case b.Student.Skip:
 		return nil, b.Validation
 	case b.Public != nil:
-		b.note(OverlapWarning(b.Model.Schema, b.Public, b.Validation))
-		return b.Public, b.Validation
+		if own, _ := Unshared(b.Model.Schema, b.Public, b.Validation); len(own) > 0 {
+			return pick(b.Public, own), b.Validation
+		}
 	}
-	split := SplitValidation(b.Model.Schema, len(b.Validation), b.Student.FromValidation)
+	split := SplitValidation(b.Model.Schema, len(b.Validation),
+		b.Student.FromValidation || b.Public != nil)
 	b.note(split.Note)
 	return pick(b.Validation, split.Train), pick(b.Validation, split.Gate)
 }

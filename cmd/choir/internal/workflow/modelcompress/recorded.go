@@ -39,11 +39,12 @@ func (b planner) fromRecorded(ctx context.Context) (*Plan, error) {
 	if vectors.NeedsEncoder(s) {
 		p.encoders, p.texts = b.encoders, b.Public
 	}
-	if b.Validation == nil {
+	// The recorded predictions belong to the public rows, so shared rows leave the validation rows.
+	_, own := Unshared(s, b.Public, b.Validation)
+	if len(own) == 0 {
 		return p, nil
 	}
-	b.note(OverlapWarning(s, b.Public, b.Validation))
-	p.eval.metricRows, err = b.encode(ctx, s, b.Validation)
+	p.eval.metricRows, err = b.encode(ctx, s, pick(b.Validation, own))
 	return p, err
 }
 

@@ -47,9 +47,10 @@ func SplitValidation(s *schemas.Schema, n int, requested bool) Split {
 		Gate: slices.Sorted(slices.Values(order[half:])), Note: note}
 }
 
-// OverlapWarning returns a warning if most validation rows are also among the public rows, and
-// otherwise "". A small overlap can be coincidence.
-func OverlapWarning(s *schemas.Schema, public, validation []schemas.Row) string {
+// Unshared returns the indices of the public rows and of the validation rows whose inputs the other
+// list lacks. If at most half of the distinct validation rows are public, which can be coincidence,
+// it returns all indices.
+func Unshared(s *schemas.Schema, public, validation []schemas.Row) (ofPublic, ofValidation []int) {
 	seed, label := maphash.MakeSeed(), s.LabelPlace()
 	hash := func(row schemas.Row) uint64 {
 		var h maphash.Hash
@@ -61,19 +62,30 @@ func OverlapWarning(s *schemas.Schema, public, validation []schemas.Row) string 
 		}
 		return h.Sum64()
 	}
-	unseen := map[uint64]bool{}
-	for _, row := range validation {
-		unseen[hash(row)] = true
-	}
-	all := len(unseen)
+	isPublic, all := map[uint64]bool{}, map[uint64]bool{}
 	for _, row := range public {
-		delete(unseen, hash(row))
+		isPublic[hash(row)] = true
 	}
-	if len(unseen) >= all/2 {
-		return ""
+	shared := map[uint64]bool{}
+	for _, row := range validation {
+		h := hash(row)
+		all[h] = true
+		if isPublic[h] {
+			shared[h] = true
+		}
 	}
-	return fmt.Sprintf("warning: %d of %d distinct validation rows are also public rows, so the "+
-		"student's metrics will be too optimistic; use files that do not overlap", all-len(unseen), all)
+	if len(all)-len(shared) >= len(all)/2 {
+		clear(shared)
+	}
+	unshared := func(rows []schemas.Row) (indices []int) {
+		for i, row := range rows {
+			if !shared[hash(row)] {
+				indices = append(indices, i)
+			}
+		}
+		return indices
+	}
+	return unshared(public), unshared(validation)
 }
 
 // holdOut splits the rows for which a teacher's predictions were recorded. It holds out up to a

@@ -98,7 +98,7 @@ func TestMatchingPredictionsPass(t *testing.T) {
 		s.change(c.change)
 		s.Model = s.model(t)
 		r, err := Check(s.Config)
-		if err != nil || r.Mismatches > 0 || r.Rows != len(s.Rows) || r.Warnings != nil {
+		if err != nil || r.Mismatches > 0 || r.Rows != len(s.Rows) || r.Assumptions != nil {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
@@ -175,7 +175,7 @@ func TestWarnsOfCodesThatDifferFromIndices(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all := r.Warnings
+		all := r.Assumptions
 		isOfCodes := func(text string) bool {
 			return strings.HasPrefix(text, "column x3: the categories are numbers")
 		}

@@ -17,7 +17,7 @@ import (
 
 // Config holds an imported model, sample rows, and the original model's predictions for them (the
 // reference predictions). If Predictions and Rankings are both nil, Check compares nothing and only
-// warns about likely errors.
+// lists likely errors.
 type Config struct {
 	Model *model.Model
 	Rows  []schemas.Row // must not be empty
@@ -32,7 +32,7 @@ type Config struct {
 	Rankings []matrixfile.Ranking
 
 	// Mapping describes how the columns are passed to the model. Check uses Mapping.Codes to
-	// diagnose mismatches. It uses the rest of Mapping only to warn about likely errors when the
+	// diagnose mismatches. It uses the rest of Mapping only to list likely errors when the
 	// original model's predictions are not available.
 	Mapping   InputMapping
 	Unmatched []modelimport.UnmatchedCategories
@@ -49,7 +49,9 @@ type Result struct {
 	Examples   []string // descriptions of up to maxExamples mismatches
 	Hint       string   // likely cause of the mismatches, and the fix
 
-	Warnings []string // likely errors; set only if there are no reference predictions
+	// These fields are set only if there are no reference predictions.
+	Assumptions []string // likely errors
+	Order       []string // the input columns, if the model receives several by position
 }
 
 const maxExamples = 3
@@ -69,9 +71,14 @@ func Check(cfg Config) (r Result, err error) {
 	case cfg.Predictions != nil:
 		r, err = comparePredictions(sample)
 	default:
-		r.Warnings = inputWarnings(cfg.Model, cfg.Rows, cfg.Mapping)
-		if warning := outputWarning(cfg.Model, cfg.Rows); warning != "" {
-			r.Warnings = append(r.Warnings, warning)
+		r.Assumptions = inputAssumptions(cfg.Model, cfg.Rows, cfg.Mapping)
+		if text := outputAssumption(cfg.Model, cfg.Rows); text != "" {
+			r.Assumptions = append(r.Assumptions, text)
+		}
+		if inputs := inputsOf(cfg.Model.Schema, nil); cfg.Mapping.ByPosition && len(inputs) > 1 {
+			for _, in := range inputs {
+				r.Order = append(r.Order, in.Name)
+			}
 		}
 	}
 	r.Rows, r.Clipped = len(sample.Rows), countClipped(cfg.Model, sample.Rows)

@@ -24,7 +24,7 @@ func TestOutputsThatLookLikeProbabilities(t *testing.T) {
 	}
 	for weight, warned := range map[float32]bool{.8: true, 1.2: false, -.2: false} {
 		m := &model.Model{Schema: s, Statistics: stats, Network: network, Params: []float32{weight, .1}}
-		if warning := outputWarning(m, rows); (warning != "") != warned {
+		if warning := outputAssumption(m, rows); (warning != "") != warned {
 			t.Errorf("the outputs .1 and %v give the warning %q", weight+.1, warning)
 		}
 	}

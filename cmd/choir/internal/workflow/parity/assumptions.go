@@ -11,13 +11,12 @@ import (
 	"choir.example/model"
 )
 
-// inputWarnings warns about columns whose encoding may differ from the one that an imported model
+// inputAssumptions describes columns whose encoding may differ from the one that an imported model
 // was trained on. The only way to be sure is to compare the predictions of the imported model with
 // those of the original model.
-func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []string) {
-	var names, words, withMissing, zeros []string
+func inputAssumptions(m *model.Model, rows []schemas.Row, r InputMapping) (all []string) {
+	var words, withMissing, zeros []string
 	for _, in := range inputsOf(m.Schema, r.Codes) {
-		names = append(names, in.Name)
 		byIndex := slices.Contains(r.ByIndex, in.Name)
 		switch how := in.encodingMismatch(); {
 		case how != "" && (byIndex || in.Hashed):
@@ -47,23 +46,19 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 			all = append(all, FormatColumns(columns)+": "+warning)
 		}
 	}
-	if r.ByPosition && len(names) > 1 {
-		warn(names, "the model file has no column names, so the columns are passed in this order; make "+
-			"sure that the model was trained with the same order")
-	}
 	warn(words, "the model file has no category names, so each category is passed as its index in "+
 		"the schema's list; list the categories in the order used by the model's encoder, which is "+
 		"usually sorted")
 	warn(withMissing, "some values are missing, and converters may not preserve how trees handle "+
-		"missing values; check such rows with --answers")
+		"missing values")
 	warn(zeros, "some values are 0; if the model was trained on a sparse matrix, "+sparseAdvice)
 	return all
 }
 
-// outputWarning returns a warning if a classifier's outputs look like probabilities, although choir
+// outputAssumption returns a text if a classifier's outputs look like probabilities, although choir
 // treats them as logits. Otherwise it returns "". The importer recognises most models that output
 // probabilities, but it misses unusual formulas such as (cos+1)/2.
-func outputWarning(m *model.Model, rows []schemas.Row) string {
+func outputAssumption(m *model.Model, rows []schemas.Row) string {
 	const minRows, maxRows = 20, 200
 	kind := m.Schema.LabelColumn().Kind
 	if len(rows) < minRows || kind != schemas.Boolean && kind != schemas.Category {
