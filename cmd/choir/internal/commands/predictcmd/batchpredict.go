@@ -150,7 +150,7 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal, path string) (*sc
 	if err != nil || c.Schema == "" {
 		return s, err
 	}
-	table, err := rowsfile.ReadSchema(c.Schema)
+	table, err := rowsfile.ReadTableSchema(c.Schema)
 	if err != nil {
 		return nil, err
 	}
