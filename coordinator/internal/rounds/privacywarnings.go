@@ -42,7 +42,7 @@ func protectionWarnings(s *state.State, j *state.Job) []advice.Text {
 	case j.Declared().Masks.On:
 		return maskedJobWarnings(s, j)
 	}
-	return PlainJobWarnings(s, j)
+	return nil
 }
 
 func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (all []string) {
@@ -50,6 +50,10 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 		if a, err := jobspec.Algorithm(spec); err == nil { // the submission has checked it
 			all = protect.FleetWarnings(a, int(spec.Rounds), int(spec.Goal), s.DeviceCount(),
 				protect.FleetMargin(spec.OverSelectionPercent))
+			// Without a goal, the round takes the devices that enrol until it closes.
+			if err := protect.CheckNoise(a, s.DeviceCount()); err != nil && spec.Goal == 0 {
+				all = append(all, err.Error())
+			}
 		}
 	}
 	served, isServed := s.Newest(spec.Model)
@@ -121,25 +125,4 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 		"or %[1]d nodes that have never trained unmasked; the job has only %d of the first kind and %d "+
 		"of the second",
 		smallest, len(seen), len(hidden))
-}
-
-// PlainJobWarnings returns a warning if an unmasked job reads a table that masked jobs have also
-// used. Coordinators could subtract this job's unmasked reports from the masked sums. That can
-// reveal the values of a node that has so far sent only masked reports.
-func PlainJobWarnings(s *state.State, j *state.Job) []advice.Text {
-	if j.Declared().Guarded() || j.Declared().Devices {
-		return nil
-	}
-	plain := s.PlainReporters(j)
-	hidden := slices.DeleteFunc(slices.Concat(s.Tables[j.Table].SetsFor(j)...),
-		func(node string) bool { return plain[node] })
-	if len(hidden) == 0 {
-		return nil
-	}
-	slices.Sort(hidden)
-	return []advice.Text{advice.New("so far, ", firstNames(hidden), " have reported on these rows ",
-		"only with secure aggregation. Coordinators can subtract this job's unmasked reports from the ",
-		"masked sums. This reveals a node's label totals, evaluations and statistics, even if the node ",
-		"declines this job. This cannot be undone; to stop the job, run ",
-		advice.Choir("job stop JOB", j.Name))}
 }
