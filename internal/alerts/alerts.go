@@ -43,8 +43,8 @@ func (a Alert) Advice() advice.Text {
 // NodeCodes returns the codes that a node can raise, most severe first.
 func NodeCodes() []string {
 	return []string{overview.Fork, overview.Damage, overview.Restore, overview.Disk, overview.Import,
-		overview.LateInput, overview.History, overview.Labels, overview.Quality, overview.Baseline,
-		overview.Drift}
+		overview.Excluded, overview.LateInput, overview.History, overview.Labels, overview.Quality,
+		overview.Baseline, overview.Drift}
 }
 
 // LowDisk returns the alert for Condition.DiskLow.

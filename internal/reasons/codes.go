@@ -23,6 +23,7 @@ const (
 	NoTable          Code = "NO_TABLE"
 	NoTensors        Code = "NO_TENSORS"
 	OtherSchema      Code = "OTHER_SCHEMA"
+	LabelDiffers     Code = "LABEL_DIFFERS"
 	NoExamples       Code = "NO_EXAMPLES"
 	TooFewExamples   Code = "TOO_FEW_EXAMPLES"
 	RoundRowsTooLow  Code = "ROUND_ROWS_TOO_LOW"

@@ -19,6 +19,7 @@ var texts = map[Code]string{
 	NoData:          "the node has no data",
 	NoTensors:       "the node has no tensor data",
 	OtherSchema:     "the node's data has a different schema: %s",
+	LabelDiffers:    "the node's table defines the label differently",
 	NoExamples:      "the node has no training examples",
 	TooFewExamples:  "the node has fewer than %s training examples",
 	RoundRowsTooLow: "the node trains on fewer than %s examples per round",

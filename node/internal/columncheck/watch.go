@@ -37,6 +37,7 @@ import (
 type Job struct {
 	Name, Model     string
 	Schema          *schemas.Schema
+	Statuses        *choirv1.LabelStatuses // nil if unknown
 	Masked, Private bool
 	Baskets         bool // whether the job trains a basket recommender
 }
@@ -98,6 +99,8 @@ type trackedJob struct {
 	// OddSince maps each column whose values are unusually large or small to the day on which that
 	// was first detected.
 	OddSince map[string]uint32 `json:",omitempty"`
+	// Conflict is set if the job's label differed from the table's in the last task.
+	Conflict *labelConflict `json:",omitempty"`
 	// Ended is when the node learned that the job had ended. It is zero until then.
 	Ended time.Time `json:",omitzero"`
 

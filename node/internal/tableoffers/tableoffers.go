@@ -86,8 +86,11 @@ func Changes(
 			}
 		}
 		c := Change{Job: o.Job, Table: job.Name, New: own == nil}
+		statuses := tablespec.StatusesOf(o.TableSettings)
 		if c.New {
 			c.Schema, c.Changes = offered, describe(&schemas.Schema{}, offered)
+		} else if how := tablespec.LabelConflict(own, job, statuses); how != "" {
+			c.Conflict = how
 		} else if c.Schema, err = extend(own, offered, job, refused); err != nil {
 			c.Conflict = err.Error()
 		} else if c.Changes = describe(own, c.Schema); c.Changes == nil {

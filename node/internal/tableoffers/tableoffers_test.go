@@ -55,7 +55,7 @@ func TestChanges(t *testing.T) {
 
 		"a further status": {own: status(`"a","b"`, `"c"`), offered: status(`"a"`, `"c"`)},
 		"a status with the other meaning": {own: status(`"a","b"`, `"c"`), offered: status(`"a"`, `"b"`),
-			conflict: `false for "b"`},
+			conflict: `counts "b" as yes`},
 
 		"strict table":  {own: strict, offered: append(strict, wider...), want: "adds c"},
 		"strict column": {own: strict, offered: append(strict, flag...), want: "new column z"},

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/tablespec"
 	"choir.example/internal/reasons"
 	"choir.example/internal/rpc"
 	"choir.example/node/internal/examples"
@@ -55,6 +56,7 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 		}
 		return s, nil
 	}
+	w.watchLabel(s)
 	if err := w.checkData(s.spec, s.Schema); err != nil {
 		return s, err
 	}
@@ -170,6 +172,9 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 			table = all[0]
 		}
 	}
+	if how := tablespec.LabelConflict(table.Schema(), schema, job.statuses); how != "" {
+		return w.ownerMustAct(job, "the label of job "+job.Name+" differs: "+how, reasons.LabelDiffers)
+	}
 	if how := store.Misfit(table.Schema(), schema); how != "" {
 		return w.schemaMismatch(job, schema, how)
 	}
@@ -186,6 +191,15 @@ func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) er
 		how = redactedDifference
 	}
 	return refusal.New(text, reasons.OtherSchema, how).Shortened()
+}
+
+// ownerMustAct returns the error for declining a job until the node's owner has acted on an alert.
+// If the rows are protected, the coordinators cannot tell it from any other schema mismatch.
+func (w *Trainer) ownerMustAct(job *Spec, text string, public reasons.Code) error {
+	if job.Declared.Guarded() || w.ProtectsRows() {
+		return refusal.New(text, reasons.OtherSchema, redactedDifference)
+	}
+	return refusal.New(text, public)
 }
 
 // CheckFile returns an error if a model file of the given size does not fit in the node's memory.

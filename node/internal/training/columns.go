@@ -75,7 +75,19 @@ func (w *Trainer) discountHidden(job *schemas.Schema, counts *review.ColumnCount
 // check never affect what a task computes or reports.
 func (w *Trainer) watchColumns(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) {
 	if w.Columns != nil && s.Schema != nil {
-		w.Columns.Follow(ctx, columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
-			Masked: s.Masks().On, Private: s.spec.IsPrivate(), Baskets: s.Declared.Family.Baskets}, stats)
+		w.Columns.Follow(ctx, watchedJob(s), stats)
 	}
+}
+
+// watchLabel lets w.Columns alert the owner of a table whose label differs from the job's.
+func (w *Trainer) watchLabel(s *ParsedJob) {
+	if w.Columns != nil && s.Schema != nil {
+		w.Columns.FollowLabel(watchedJob(s))
+	}
+}
+
+func watchedJob(s *ParsedJob) columncheck.Job {
+	return columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
+		Statuses: s.spec.statuses, Masked: s.Masks().On, Private: s.spec.IsPrivate(),
+		Baskets: s.Declared.Family.Baskets}
 }

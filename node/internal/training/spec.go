@@ -20,6 +20,7 @@ type Task struct {
 func NewTask(t *choirv1.Task) Task {
 	s := readSpec(t.Job)
 	s.began, s.Declared = t.Began, s.Declared.Since(t.Began)
+	s.statuses = t.Statuses
 	return Task{t, s}
 }
 
@@ -49,8 +50,9 @@ type Spec struct {
 	// training rounds are counted from there. If `began` is 0, they are counted from the start of
 	// the job.
 	began     uint64
-	privacy   fedavg.Privacy // the job's full privacy settings
-	malformed error          // error from parsing the job's settings
+	privacy   fedavg.Privacy         // the job's full privacy settings
+	malformed error                  // error from parsing the job's settings
+	statuses  *choirv1.LabelStatuses // nil if unknown
 	guard     guard
 	backend   backend
 }

@@ -132,7 +132,8 @@ func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 		return nil, err
 	}
 	spec = binary.BigEndian.AppendUint64(spec, job.began)
-	if w.lastJob != nil && w.lastJob.key == string(spec) {
+	if w.lastJob != nil && w.lastJob.key == string(spec) &&
+		proto.Equal(w.lastJob.spec.statuses, job.statuses) {
 		return w.lastJob, nil
 	}
 	s := &ParsedJob{key: string(spec), spec: job}
