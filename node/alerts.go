@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -27,7 +28,7 @@ func (n *Node) alerts() []Alert {
 	}
 	all = append(all, n.damageAlerts()...)
 	all = append(all, n.budget.restores.Alerts()...)
-	all = append(all, n.trainer.Columns.Alerts()...)
+	all = append(all, n.trainer.Columns.Alerts(context.Background())...)
 	if _, low := n.freeDisk(); low {
 		all = append(all, alerts.LowDisk())
 	}

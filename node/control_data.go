@@ -112,6 +112,7 @@ func (d *dataRoutes) serve(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/data/repair", jsonHandler(d.handleRepair))
 	mux.HandleFunc("POST /v1/data/restore", jsonHandler(d.handleRestore))
 	mux.HandleFunc("POST /v1/data/complete", jsonHandler(d.handleComplete))
+	mux.HandleFunc("POST /v1/data/confirm", jsonHandler(d.handleConfirmUnits))
 	mux.HandleFunc("POST /v1/data/unavailable", jsonHandler(d.handleUnavailable))
 	mux.HandleFunc("POST /v1/data/drop", jsonHandler(d.handleDropTable))
 	mux.HandleFunc("GET /v1/data/tables",
@@ -221,6 +222,14 @@ func (d *dataRoutes) handleComplete(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return table.Complete(r.Context(), until)
+}
+
+func (d *dataRoutes) handleConfirmUnits(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return table.ConfirmUnits(r.Context())
 }
 
 func (d *dataRoutes) handleDropTable(r *http.Request) (any, error) {

@@ -98,6 +98,12 @@ func (c *Controller) Complete(ctx context.Context, until time.Time) (matured int
 	return matured, err
 }
 
+// ConfirmUnits confirms the units of the table's numbers. See Store.ConfirmUnits.
+func (c *Controller) ConfirmUnits(ctx context.Context) (columns []string, err error) {
+	err = c.call(ctx, http.MethodPost, c.path("confirm"), nil, &columns)
+	return columns, err
+}
+
 // ChangeUnavailable edits the table's list of unavailable items. See Store.ChangeUnavailable.
 func (c *Controller) ChangeUnavailable(
 	ctx context.Context, change unavailable.Change,

@@ -56,7 +56,7 @@ func showingNames(k *kong.Context, t *cli.Terminal) *cli.Terminal {
 	if !forPrograms && isAny("try", "up", "invite", "join", "status", "node", "cluster", "job",
 		"model", "feedback", "privacy", "audit", "token show", "data import",
 		"data list", "data drop", "data delete", "data erase", "data lift", "data expire",
-		"data complete", "data repair", "data backup", "data restore") {
+		"data complete", "data confirm", "data repair", "data backup", "data restore") {
 		shown.Out = cli.ShowNames(t.Out)
 	}
 	return &shown

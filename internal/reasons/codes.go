@@ -24,6 +24,7 @@ const (
 	NoTensors        Code = "NO_TENSORS"
 	OtherSchema      Code = "OTHER_SCHEMA"
 	LabelDiffers     Code = "LABEL_DIFFERS"
+	OtherUnits       Code = "OTHER_UNITS"
 	NoExamples       Code = "NO_EXAMPLES"
 	TooFewExamples   Code = "TOO_FEW_EXAMPLES"
 	RoundRowsTooLow  Code = "ROUND_ROWS_TOO_LOW"

@@ -20,6 +20,7 @@ var texts = map[Code]string{
 	NoTensors:       "the node has no tensor data",
 	OtherSchema:     "the node's data has a different schema: %s",
 	LabelDiffers:    "the node's table defines the label differently",
+	OtherUnits:      "the node's units seem to differ, and it waits for its owner",
 	NoExamples:      "the node has no training examples",
 	TooFewExamples:  "the node has fewer than %s training examples",
 	RoundRowsTooLow: "the node trains on fewer than %s examples per round",

@@ -464,6 +464,8 @@ func TestAMaskedJobNamesNoColumnThatMisfits(t *testing.T) {
 			strings.NewReader("offer,sold\n"+strings.Repeat("0,12000\n1,42000\n", 50)),
 			node.Source{Name: "cents", CSV: readers.CSV{AsIs: true}})
 		s.must(err)
+		_, err = s.Node(far).Store().ConfirmUnits(s.t.Context())
+		s.must(err)
 		status := s.rests()
 		if !slices.ContainsFunc(s.records(), func(r audit.Record) bool {
 			plan, ok := r.(*audit.RunPlanned)

@@ -20,6 +20,7 @@ type UnitCheck struct {
 	Typical TypicalRange
 
 	last     float64
+	varies   bool // whether the numbers have more than one magnitude
 	up, down side
 }
 
@@ -70,6 +71,7 @@ func (a *UnitCheck) Number(x float64) {
 	one := segment{n: 1, steps: stepOf(x), rises: oneIf(x > a.last), falls: oneIf(x < a.last)}
 	a.up.observe(one, a.Typical.Max > 0 && x >= factor*a.Typical.Max)
 	a.down.observe(one, factor*x <= a.Typical.Min)
+	a.varies = a.varies || a.last > 0 && x != a.last
 	a.last = x
 }
 
@@ -101,6 +103,9 @@ func (a *UnitCheck) EndImport() {
 // for the warning that says where the typical range came from.
 func (a *UnitCheck) Check(others string) *Warning {
 	a.EndImport()
+	if !a.varies { // a constant describes the shop, such as its floor area
+		return nil
+	}
 	if subject, outliers := a.up.check(); outliers.n > 0 {
 		return jumpWarning(Likely, 0, subject, outliers.stepsAbove(a.Typical.Max), others)
 	}
@@ -108,6 +113,25 @@ func (a *UnitCheck) Check(others string) *Warning {
 		return jumpWarning(Likely, 0, subject, outliers.stepsAbove(a.Typical.Min), others)
 	}
 	return nil
+}
+
+// Accepting returns the next range to try in the search for one that accepts the recorded values.
+// It starts from their geometric mean, and widens the range to the outliers that Check reports. The
+// result equals a.Typical if there are none. Its bounds are coarse, so they reveal no row.
+func (a *UnitCheck) Accepting() TypicalRange {
+	mean := func(steps, n int) float64 { return math.Exp2(math.Round(float64(steps)/float64(n)) / 2) }
+	a.EndImport()
+	next := a.Typical
+	if all := a.up.all; next == (TypicalRange{}) && all.n > 0 {
+		return TypicalRange{mean(all.steps, all.n), mean(all.steps, all.n)}
+	}
+	if _, s := a.up.check(); s.outliers > 0 {
+		next.Max = mean(s.outlierSteps, s.outliers)
+	}
+	if _, s := a.down.check(); s.outliers > 0 {
+		next.Min = mean(s.outlierSteps, s.outliers)
+	}
+	return next
 }
 
 func (s *side) check() (subject string, _ segment) {

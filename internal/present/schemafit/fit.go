@@ -79,10 +79,8 @@ func (j *Job) Lines(name, table string, recurs, external bool) []advice.Text {
 		return nil
 	}
 	var lines []string
-	learn := "submit a new job"
 	widen := advice.New("submit a new job with --schema FILE")
 	if recurs {
-		learn = "the next run trains on the corrected rows"
 		widen = advice.New("run ", MergeCommand(name))
 	}
 	if recurs && external {
@@ -98,9 +96,8 @@ func (j *Job) Lines(name, table string, recurs, external bool) []advice.Text {
 		lines = append(lines, "and "+format.Count(more, "more outlier column"))
 	}
 	if len(j.Odd) > 0 {
-		lines = append(lines, "outlier rows are not excluded, and can degrade the model; if the rows "+
-			"use a different unit, such as cents, ask the node owner to convert the values and import the "+
-			"rows again; then "+learn)
+		lines = append(lines, "such a node waits until its owner confirms the numbers, or converts "+
+			"them from another unit, such as cents; the node's alert shows how")
 	}
 	all := advice.Prose(lines...)
 	export := advice.New(AwaitProposals(j.Proposed), "run ", ExportCommand(table))

@@ -1,15 +1,20 @@
 package columncheck
 
-import "choir.example/internal/alerts"
+import (
+	"context"
+	"slices"
 
-// Alerts returns the owner's alerts about the running jobs that the node declines.
-func (w *Watch) Alerts() (all []alerts.Alert) {
+	"choir.example/internal/alerts"
+)
+
+// Alerts returns the owner's alerts about the running jobs whose label or units differ from the
+// table's. Like Findings, it first rescans the tables that have changed.
+func (w *Watch) Alerts(ctx context.Context) (all []alerts.Alert) {
+	w.rescan(ctx)
+	running := w.Running()
 	for _, j := range w.latest() {
-		w.mu.Lock()
-		running := j.Ended.IsZero()
-		w.mu.Unlock()
-		if running {
-			all = append(all, w.labelAlerts(j)...)
+		if slices.Contains(running, j.Job) {
+			all = slices.Concat(all, w.labelAlerts(j), w.unitAlerts(j))
 		}
 	}
 	return all

@@ -31,13 +31,11 @@ type Findings struct {
 	Proposed bool `json:"proposed,omitempty"`
 }
 
-// Lines formats the findings and their fixes for the node owner.
+// Lines formats the findings for the node owner. Watch.Alerts has the fix for outliers.
 func (f Findings) Lines() (lines []advice.Text) {
 	for _, outlier := range f.Odd[:min(len(f.Odd), schemafit.MaxNamed)] {
 		line := advice.New("column ", outlier.Column, " of table ", f.Table, " does not match job ",
-			f.Job, ": ", outlier.How, "; if the values use a different unit, such as cents, delete ",
-			"those imports with ", advice.Choir("data delete IMPORT"),
-			", convert the values and import them again")
+			f.Job, ": ", outlier.How)
 		if f.Told {
 			line = advice.New(line, "; this is reported to the coordinators")
 		}
@@ -58,12 +56,15 @@ func (f Findings) Lines() (lines []advice.Text) {
 	return lines
 }
 
-// inspect scans a table once and returns its mismatches with the job.
-func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Findings, error) {
+// inspect scans a table once and returns its mismatches with the job. A column is no outlier while
+// its numbers are like those that the owner has confirmed.
+func (j *trackedJob) inspect(
+	ctx context.Context, rows *store.Snapshot, confirmed map[string]validate.TypicalRange,
+) (Findings, error) {
 	type watched struct {
-		validate.UnitCheck
-		name  string
-		place int
+		job, confirmed validate.UnitCheck
+		name           string
+		place          int
 	}
 	var numbers []watched
 	table := rows.Schema()
@@ -72,7 +73,7 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 		if u, ok := j.Usual[c.Name]; ok && !summed && c.Since == "" {     // dates have no unit
 			if p := spanOf(table, c.Name); p.to > 0 {
 				numbers = append(numbers, watched{validate.UnitCheck{Typical: u.TypicalRange},
-					c.Name, p.from})
+					validate.UnitCheck{Typical: confirmed[c.Name]}, c.Name, p.from})
 			}
 		}
 	}
@@ -87,9 +88,11 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 		for i := range numbers {
 			n := &numbers[i]
 			if m.Arrived != arrived {
-				n.EndImport()
+				n.job.EndImport()
+				n.confirmed.EndImport()
 			}
-			n.Number(row[n.place]) // check the raw value, without clipping it to the job's range
+			n.job.Number(row[n.place]) // check the raw value, without clipping it to the job's range
+			n.confirmed.Number(row[n.place])
 		}
 		arrived = m.Arrived
 		if m.Part != store.Held {
@@ -101,8 +104,12 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 		return nil
 	})
 	for i := range numbers {
-		if d := numbers[i].Check("most of the federation's rows"); d != nil {
-			f.Odd = append(f.Odd, schemafit.Outlier{Column: numbers[i].name, How: d.Message})
+		n := &numbers[i]
+		if _, ok := confirmed[n.name]; ok && n.confirmed.Check("") == nil {
+			continue
+		}
+		if d := n.job.Check("most of the federation's rows"); d != nil {
+			f.Odd = append(f.Odd, schemafit.Outlier{Column: n.name, How: d.Message})
 		}
 	}
 	left.finish()

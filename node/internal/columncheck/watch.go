@@ -4,8 +4,8 @@
 // federation.
 //
 // CountExcluded and RangeCounter produce counts that a recurring job's review sums across nodes. A
-// Watch keeps the results of the checks up to date for the node owner. This package never changes
-// the data that a job trains on.
+// Watch keeps the results of the checks up to date for the node owner, and tells the trainer
+// when to wait for the owner. This package never changes the data that a job trains on.
 package columncheck
 
 import (
@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/memo"
 	"choir.example/internal/platform/pause"
@@ -39,7 +40,9 @@ type Job struct {
 	Schema          *schemas.Schema
 	Statuses        *choirv1.LabelStatuses // nil if unknown
 	Masked, Private bool
-	Baskets         bool // whether the job trains a basket recommender
+	// Waits is true if the node declines the job while its units seem to differ.
+	Waits   bool
+	Baskets bool // whether the job trains a basket recommender
 }
 
 // Watch tracks the latest job of each model, and rechecks the job's table whenever the table
@@ -92,6 +95,7 @@ func (in jobInputs) encode() encodedInputs {
 type trackedJob struct {
 	Job, Model string
 	Plain      bool
+	Waits      bool     `json:",omitempty"`
 	Baskets    bool     `json:",omitempty"`
 	Digest     [32]byte // digest of the schema and the statistics
 	Schema     json.RawMessage
@@ -113,6 +117,8 @@ type trackedJob struct {
 	table    *store.Store // the table that was last scanned
 	revision uint64
 	next     time.Time // earliest time of the next scan
+	// confirmed holds the owner's confirmation at the time of the last scan.
+	confirmed map[string]validate.TypicalRange
 }
 
 const (
@@ -189,7 +195,8 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 	inputs := jobInputs{job.Schema, stats}
 	encoded := w.lastEncoded.Get(inputs, inputs.encode)
 	j := &trackedJob{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
-		Schema: encoded.schema, Digest: encoded.digest, schema: job.Schema, Baskets: job.Baskets}
+		Schema: encoded.schema, Digest: encoded.digest, schema: job.Schema, Baskets: job.Baskets,
+		Waits: job.Waits}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := slices.IndexFunc(w.jobs, func(old *trackedJob) bool {
@@ -201,7 +208,8 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 		j.Usual, j.found, j.OddSince = w.jobs[last].Usual, w.jobs[last].found, w.jobs[last].OddSince
 	}
 	switch {
-	case at >= 0 && at == last && w.jobs[at].Plain == j.Plain && w.jobs[at].Ended.IsZero():
+	case at >= 0 && at == last && w.jobs[at].Plain == j.Plain && w.jobs[at].Waits == j.Waits &&
+		w.jobs[at].Ended.IsZero():
 		old := w.jobs[at]
 		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
 		return nil
@@ -306,11 +314,14 @@ func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
 	if table, err := w.tables.For(j.schema); err == nil {
 		rows, began := table.Snapshot(), time.Now()
 		defer rows.Close()
-		if table == j.table && (rows.Revision() == j.revision || began.Before(j.next)) {
+		confirmed := table.ConfirmedUnits()
+		if table == j.table && (rows.Revision() == j.revision || began.Before(j.next)) &&
+			maps.Equal(confirmed, j.confirmed) {
 			return
 		}
+		j.confirmed = confirmed
 		if rows.Schema() != nil && store.Misfit(rows.Schema(), j.schema) == "" {
-			found, err = j.inspect(ctx, rows)
+			found, err = j.inspect(ctx, rows, confirmed)
 		}
 		j.table, j.next = table, time.Now().Add(delayAfterScan(time.Since(began)))
 		// A failed scan is not logged. The node's status already reports damaged storage, and a
@@ -381,6 +392,11 @@ func (w *Watch) Run(ctx context.Context, paused func() bool) {
 // that have changed. If Run is active, large tables are rescanned in the background instead, so
 // their findings may be out of date.
 func (w *Watch) Findings(ctx context.Context) []Findings {
+	w.rescan(ctx)
+	return w.known()
+}
+
+func (w *Watch) rescan(ctx context.Context) {
 	for _, j := range w.latest() {
 		if w.running.Load() && !w.isSmall(j) {
 			w.requested.Store(true)
@@ -388,7 +404,6 @@ func (w *Watch) Findings(ctx context.Context) []Findings {
 			w.refresh(ctx, j)
 		}
 	}
-	return w.known()
 }
 
 func (w *Watch) known() (all []Findings) {

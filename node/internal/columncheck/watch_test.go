@@ -129,7 +129,7 @@ func TestPartsOfATable(t *testing.T) {
 		{"the end of a file", "the newest", [][]float64{grouped()}},
 		{"an earlier import", "the numbers of some imports are about 100 times smaller",
 			[][]float64{file(900, 1), file(60, .01), file(900, 1)}},
-		{"one rate", "the numbers are", [][]float64{slices.Repeat([]float64{.4}, 60)}},
+		{"a constant of the shop", "", [][]float64{slices.Repeat([]float64{.4}, 60)}},
 		{"files that end with costly goods", "", [][]float64{grouped(), grouped(), grouped()}},
 		{"a sorted file", "", [][]float64{slices.Sorted(slices.Values(grouped()))}},
 		{"a good week in a costly shop", "", [][]float64{file(900, 10), file(300, 50)}},

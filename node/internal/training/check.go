@@ -2,6 +2,7 @@ package training
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
@@ -87,7 +88,10 @@ func (w *Trainer) checkData(job *Spec, schema *schemas.Schema) error {
 	if err := w.checkTable(job, schema); err != nil {
 		return err
 	}
-	return job.guard.checkCount(w, job, schema)
+	if err := job.guard.checkCount(w, job, schema); err != nil {
+		return err
+	}
+	return w.checkUnits(context.Background(), job)
 }
 
 // countRows returns the number of rows that a job's schema can use.

@@ -6,6 +6,7 @@ import (
 	"choir.example/internal/data/merge"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/columncheck"
 )
 
@@ -71,23 +72,45 @@ func (w *Trainer) discountHidden(job *schemas.Schema, counts *review.ColumnCount
 }
 
 // watchColumns passes a job's column statistics to w.Columns, which checks how well the node's data
-// matches those statistics. `stats` is nil if the job has no statistics yet. The results of that
-// check never affect what a task computes or reports.
-func (w *Trainer) watchColumns(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) {
-	if w.Columns != nil && s.Schema != nil {
-		w.Columns.Follow(ctx, watchedJob(s), stats)
+// matches those statistics. `stats` is nil if the job has no statistics yet. It returns the result
+// of checkUnits.
+func (w *Trainer) watchColumns(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) error {
+	if w.Columns == nil || s.Schema == nil {
+		return nil
 	}
+	w.Columns.Follow(ctx, w.watchedJob(s), stats)
+	return w.checkUnits(ctx, s.spec)
+}
+
+// checkUnits returns an error while the node's units seem to differ from the job's.
+func (w *Trainer) checkUnits(ctx context.Context, job *Spec) error {
+	if w.Columns == nil || !w.waitsForOwner(job) {
+		return nil
+	}
+	if how := w.Columns.OtherUnits(ctx, job.Name); how != "" {
+		return w.ownerMustAct(job, "the units seem to differ from those of job "+job.Name+": "+how,
+			reasons.OtherUnits)
+	}
+	return nil
+}
+
+// waitsForOwner reports whether the node declines a job while its units seem to differ.
+//
+// In a private job, participation must not depend on rows; clipping bounds their effect instead.
+// A device holds one customer, who may rightly differ from most. An experiment has no owner to ask.
+func (w *Trainer) waitsForOwner(job *Spec) bool {
+	return !job.IsPrivate() && !job.Declared.Devices && w.Host == nil
 }
 
 // watchLabel lets w.Columns alert the owner of a table whose label differs from the job's.
 func (w *Trainer) watchLabel(s *ParsedJob) {
 	if w.Columns != nil && s.Schema != nil {
-		w.Columns.FollowLabel(watchedJob(s))
+		w.Columns.FollowLabel(w.watchedJob(s))
 	}
 }
 
-func watchedJob(s *ParsedJob) columncheck.Job {
+func (w *Trainer) watchedJob(s *ParsedJob) columncheck.Job {
 	return columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
 		Statuses: s.spec.statuses, Masked: s.Masks().On, Private: s.spec.IsPrivate(),
-		Baskets: s.Declared.Family.Baskets}
+		Baskets: s.Declared.Family.Baskets, Waits: w.waitsForOwner(s.spec)}
 }

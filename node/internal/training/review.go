@@ -140,6 +140,8 @@ func (w *Trainer) finishReview(ctx context.Context, s *ParsedJob, r *reviewer) (
 	if r.own.Columns, err = w.countColumns(s, r.unit); err != nil {
 		return nil, err
 	}
-	w.watchColumns(ctx, s, r.unit)
+	if err := w.watchColumns(ctx, s, r.unit); err != nil {
+		return nil, err
+	}
 	return r.own.Scalars(s.Masks().On), nil
 }

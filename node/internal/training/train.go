@@ -23,7 +23,9 @@ import (
 
 // statistics computes the sums over the training rows that preprocessing needs.
 func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update, error) {
-	w.watchColumns(ctx, s, nil)
+	if err := w.watchColumns(ctx, s, nil); err != nil {
+		return nil, err
+	}
 	sums, rows, err := w.rows.Statistics(s.spec.WeightCap)
 	if err != nil {
 		return nil, err
@@ -174,7 +176,9 @@ func (w *Trainer) globalModel(
 			return nil, fmt.Errorf("statistics %x: %w", t.Statistics, err)
 		}
 	}
-	w.watchColumns(ctx, s, m.Statistics)
+	if err := w.watchColumns(ctx, s, m.Statistics); err != nil {
+		return nil, err
+	}
 	return m, s.checkArchitecture(t.Model, m.Network)
 }
 

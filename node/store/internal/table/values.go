@@ -47,6 +47,8 @@ func DescribeValue(name string) string {
 		return "the prediction log"
 	case name == unavailableName:
 		return "the list of unavailable items"
+	case name == unitsName:
+		return "the confirmation of the units"
 	case name == DialectValue:
 		return "the saved format options"
 	case strings.HasPrefix(name, keyIndexName) || name == keyGapsName:

@@ -11,6 +11,7 @@ type Command struct {
 	Import   tableimport.Command `cmd:"" help:"Import a data file into the node's private store."`
 	List     listCommand         `cmd:"" help:"List tables and their imports."`
 	Complete completeCommand     `cmd:"" help:"Declare that a table with a label delay has all outcomes up to a date."`
+	Confirm  confirmCommand      `cmd:"" help:"Confirm a table's units, so that the node trains although they seem to differ."`
 	Delete   deleteCommand       `cmd:"" help:"Delete an import and destroy its encryption key."`
 	Drop     dropCommand         `cmd:"" help:"Drop a table and destroy its encryption keys."`
 	Show     showCommand         `cmd:"" help:"Show the data that the node holds about a customer."`

@@ -206,6 +206,9 @@ func (j *folderJob) importIfNew(
 		j.warn(j.unknownFileWarning(s))
 	default:
 		err = j.importFile(ctx, s, &had, had.optionsFor(file, read), s.Rows)
+		if err == nil && read.AsIs && had.Rows == "" {
+			err = j.confirmUnits(ctx, s)
+		}
 	}
 	if err != nil {
 		return err
@@ -216,6 +219,19 @@ func (j *folderJob) importIfNew(
 		had.File = file
 	}
 	return j.saveImportState(s, had)
+}
+
+// confirmUnits confirms the units of a shop's first file. choir try compares the shops' files, so
+// its --as-is has answered the question that the node would otherwise wait for.
+func (j *folderJob) confirmUnits(ctx context.Context, s *shop) (err error) {
+	flag := j.nodeFlag(s)
+	h, done, err := flag.OpenData(ctx, j.t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	_, err = h.Table(j.schema.Name).ConfirmUnits(ctx)
+	return err
 }
 
 // applyEdits handles a shop whose entry in shops.yaml has changed but whose data file has not. If

@@ -24,7 +24,7 @@ import (
 // and sends feedback.
 
 // Import imports rows as one file into the node f.Members[at]. Validation warnings are ignored,
-// because there is no user to confirm them.
+// because there is no user to confirm them. The units of a node's first file count as confirmed.
 func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
@@ -34,9 +34,14 @@ func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) e
 		return err
 	}
 	name := f.Members[at].Name
-	_, err = f.Node(name).Store().Import(ctx, file, node.Source{Name: period + ".csv",
+	table := f.Node(name).Store()
+	first := len(table.List()) == 0
+	_, err = table.Import(ctx, file, node.Source{Name: period + ".csv",
 		Exports: records.Rows, // each row arrives once
 		CSV:     readers.CSV{Separator: ',', Numbers: dialects.NumbersPoint, AsIs: true}})
+	if err == nil && first {
+		_, err = table.ConfirmUnits(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("import on %s: %w", name, err)
 	}
