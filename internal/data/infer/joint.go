@@ -45,6 +45,9 @@ type JointDraft struct {
 	*Draft
 	Settings       []readers.CSV // the format options of each file
 	NodesArePeople bool          // whether the DraftOptions.NodesBy column seems to identify people
+	// Overlap is an error if two files share most rows. The schema is valid, but a comparison of
+	// federated and local training would be wrong.
+	Overlap error
 }
 
 // collection holds the state for inferring one schema from several files.
@@ -120,6 +123,9 @@ func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraf
 	}
 	for _, e := range c.files {
 		out.Settings = append(out.Settings, e.how)
+	}
+	if options.Schema == nil {
+		out.Overlap = c.checkOverlap()
 	}
 	out.NodesArePeople = options.NodesBy != "" && c.nodesArePeople(out.Schema)
 	return &out, nil
@@ -213,6 +219,9 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 	}
 	out, err := all.draft()
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := c.checkUnits(out.Schema); err != nil {
 		return nil, nil, err
 	}
 	c.addAliases(out)
@@ -401,6 +410,7 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	}
 	how, table := readers.StreamBaskets(e.how), s
 	how.Earlier = &dialects.Dialect{}
+	how.Review = &validate.Review{Strict: true}
 	if schemas.HasPending(s.LabelColumn()) {
 		how = readers.KeepPending(how)
 	}

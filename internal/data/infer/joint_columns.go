@@ -2,6 +2,7 @@ package infer
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
 )
 
 // sharedColumn describes one column across all the files from which a common schema is inferred.
@@ -354,23 +356,41 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 				"are treated as missing. If it has another name there, add that to its aliases in the "+
 				"schema", s.name, strings.Join(without, ", ")))
 		}
-		if schema.Columns[k].Kind == schemas.Numeric && schema.Columns[k].Duration == "" {
-			warnings = append(warnings, c.unitWarnings(s)...)
-		}
 		if schema.Columns[k].Kind == schemas.Category && s.name != schema.Label {
 			warnings = append(warnings, c.vocabularyWarnings(s)...)
 		}
 	}
-	return append(warnings, c.overlapWarnings()...)
+	return warnings
 }
 
-// unitWarnings warns if the files seem to use different units in a numeric column. It sorts the
-// files by their median value, and takes the middle file as the reference. A file gets a warning if
-// its median is far from the reference's, or if its currency differs.
-func (c *collection) unitWarnings(s *sharedColumn) (warnings []string) {
+// checkUnits rejects files that seem to use different units, unless the user accepts them as they
+// are.
+func (c *collection) checkUnits(schema *schemas.Schema) error {
+	if c.files[0].how.AsIs {
+		return nil
+	}
+	var found []string
+	for _, s := range c.columns {
+		k := schemas.ColumnIndex(schema, s.name)
+		if k >= 0 && schema.Columns[k].Kind == schemas.Numeric && schema.Columns[k].Duration == "" {
+			found = append(found, c.unitDifferences(s)...)
+		}
+	}
+	if found == nil {
+		return nil
+	}
+	return usererr.WithKind(errors.New(strings.Join(found, "\n")), validate.ErrRejected)
+}
+
+// unitDifferences describes the files that seem to use another unit in a numeric column. It sorts
+// the files by their median value, and takes the middle file as the reference. A file differs if
+// its median is far from the reference's, or if its currency differs. A constant describes the
+// shop, such as its floor area, so it may have any size.
+func (c *collection) unitDifferences(s *sharedColumn) (found []string) {
 	type typical struct {
 		file, unit string
 		size       float64
+		varies     bool
 	}
 	var all []typical
 	c.each(s, func(e *nodeFile, p *profile) {
@@ -383,21 +403,21 @@ func (c *collection) unitWarnings(s *sharedColumn) (warnings []string) {
 			sizes[i] = math.Abs(x)
 		}
 		if sizes = sortedNumbers(sizes); len(sizes) > 0 {
-			all = append(all, typical{e.name, p.probe.Unit(), sizes[len(sizes)/2]})
+			all = append(all, typical{e.name, p.probe.Unit(), sizes[len(sizes)/2],
+				sizes[0] != sizes[len(sizes)-1]})
 		}
 	})
 	slices.SortStableFunc(all, func(a, b typical) int { return cmp.Compare(a.size, b.size) })
 	for _, one := range all {
 		switch usual := all[(len(all)-1)/2]; {
-		case one.size > maxScaleRatio*usual.size || usual.size > maxScaleRatio*one.size:
-			warnings = append(warnings, fmt.Sprintf("%s: column %s: the typical value is %v here but %v "+
-				"in %s; if the files use different units, such as cents, convert them to one unit, or the "+
-				"mismatch will degrade the federated model", one.file, s.name, schemas.RoundDigits(one.size),
-				schemas.RoundDigits(usual.size), usual.file))
+		case one.varies && (one.size > maxScaleRatio*usual.size || usual.size > maxScaleRatio*one.size):
+			found = append(found, fmt.Sprintf("%s: column %s: the typical value is %v here but %v "+
+				"in %s; if the files use different units, such as cents, convert them to one unit",
+				one.file, s.name, schemas.RoundDigits(one.size), schemas.RoundDigits(usual.size), usual.file))
 		case one.unit != usual.unit && one.unit != "" && usual.unit != "":
-			warnings = append(warnings, fmt.Sprintf("%s: column %s uses the unit %s here but %s in %s; "+
+			found = append(found, fmt.Sprintf("%s: column %s uses the unit %s here but %s in %s; "+
 				"convert the files to one unit", one.file, s.name, one.unit, usual.unit, usual.file))
 		}
 	}
-	return warnings
+	return found
 }

@@ -6,6 +6,9 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
 )
 
 // aliasHint explains how to include a file that uses different column names.
@@ -46,10 +49,13 @@ func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 	return warnings[:min(len(warnings), max(compared-1, 0))]
 }
 
-// overlapWarnings warns if two files share most of their rows, as two exports from one shop do. It
+// checkOverlap rejects two files that share most of their rows, as two exports from one shop do. It
 // skips a file that has many duplicate rows itself, because such a file has too few columns to
 // distinguish rows.
-func (c *collection) overlapWarnings() (warnings []string) {
+func (c *collection) checkOverlap() error {
+	if len(c.files) == 1 || c.files[0].how.AsIs {
+		return nil
+	}
 	var columns []*sharedColumn
 	for _, s := range c.columns {
 		if !slices.Contains(s.in, nil) && !rowNumbers.MatchString(s.name) {
@@ -70,13 +76,13 @@ func (c *collection) overlapWarnings() (warnings []string) {
 		for j, n := range equal {
 			other := c.files[j]
 			if n >= minKeyRows && 2*n > min(e.rows, other.rows) && 10*len(rows) >= 9*e.rows {
-				warnings = append(warnings, fmt.Sprintf("%s and %s have %d rows in common but are treated as "+
-					"two shops, which overstates the benefit of federated training; if both are exports from "+
-					"one shop, pass only one of them and import the other later", other.name, e.name, n))
+				return usererr.WithKind(fmt.Errorf("%s and %s have %d rows in common; if both are exports "+
+					"from one shop, pass only one of them and import the other later", other.name, e.name, n),
+					validate.ErrRejected)
 			}
 		}
 	}
-	return warnings
+	return nil
 }
 
 // countRows counts the rows of a file, grouped by the hash of their values in the given columns.

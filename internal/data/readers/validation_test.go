@@ -144,11 +144,11 @@ func TestDraftValidatesOnlyTheColumnsThatItTakes(t *testing.T) {
 		t.Error(err)
 	}
 	cents := "c1,1,999,1\nc2,1,1250,1\nc3,2,4000,0\nc1,1,499,1\nc2,2,2500,0\nc4,3,2997,0\n"
-	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(datatest.TillHeader+rows+cents),
+	_, err = infer.FromReader(readers.FormatCSV, strings.NewReader(datatest.TillHeader+rows+cents),
 		"f", readers.CSV{})
-	if err != nil || len(d.Skipped.Warnings) != 1 ||
-		!strings.HasPrefix(d.Skipped.Warnings[0], "f:62: column amount: from this line on") {
-		t.Errorf("%+v, %v", d, err)
+	if !errors.Is(err, validate.ErrRejected) ||
+		!strings.HasPrefix(err.Error(), "f:62: column amount: from this line on") {
+		t.Error(err)
 	}
 }
 

@@ -30,6 +30,7 @@ type SharedDraft struct {
 	PersonalNodes bool
 	Columns       *columntable.Table
 	OpenRows      *leakage.Report // the result of SchemaSource.Review
+	Overlap       error           // see infer.JointDraft
 }
 
 // DraftShared infers a schema that fits the files of all shops. If from.Schema is set, it instead
@@ -61,6 +62,7 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 		return nil, WithHint(err)
 	}
 	d := joint.Draft
+	c.Overlap = joint.Overlap
 	for i := range c.Shops {
 		c.Shops[i].Read = from.Flags.withDetected(from.Format, joint.Settings[i])
 	}

@@ -178,6 +178,9 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 			warned: "left out  0%     the value is different in every row"},
 	} {
 		d, err := draftChain(t, Flags{}, "", c.files...)
+		if err == nil && d.Overlap != nil {
+			d.warned += d.Overlap.Error()
+		}
 		if err != nil || !strings.Contains(d.warned, c.warned) ||
 			c.not != "" && strings.Contains(d.warned, c.not) {
 			t.Errorf("want %q and not %q: %v\n%s", c.warned, c.not, err, d.warned)

@@ -114,6 +114,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err == nil {
 		err = schemas.CheckBuiltinLabel(chain.Schema)
 	}
+	if err == nil && chain.Overlap != nil {
+		err = rowsfile.WithHint(chain.Overlap)
+	}
 	if err != nil || c.DryRun {
 		return err
 	}
