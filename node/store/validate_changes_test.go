@@ -104,8 +104,11 @@ func TestConfirmedBatchSetsTheScale(t *testing.T) {
 			f.send(next(500, 1), false)
 			f.passes(next(900, 1), false)
 			cents := next(50, 100)
-			if way != "at once" && (f.send(cents, false) == "" || f.shown() == "") {
-				t.Fatal("cents raise no doubt")
+			if way != "at once" {
+				_, err := f.named("t").Append(t.Context(), strings.NewReader(cents), Source{}, "")
+				if err == nil || !strings.Contains(err.Error(), "100 times larger") {
+					t.Fatalf("a batch in cents: %v", err)
+				}
 			}
 			if way == "by a file" {
 				f.passes(cents, true)
