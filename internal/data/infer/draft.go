@@ -209,7 +209,9 @@ func (d *drafter) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.warnOfFewGroups()
+	if err := d.checkGroupCount(); err != nil {
+		return nil, err
+	}
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
 		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{},
 		Warnings: d.warnings}

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // The rows of a group, such as the lines of an order, share their split. If the draft misses a
@@ -228,14 +229,17 @@ func (d *drafter) groupColumn() *profile {
 	return nil
 }
 
-// warnOfFewGroups warns if the caller's group column has too few values to split the rows by.
-func (d *drafter) warnOfFewGroups() {
-	if p := d.groupColumn(); p != nil && d.choices.Group != "" && p.words != nil &&
-		len(p.words) <= fewWords {
-		d.warn(p, fmt.Sprintf("the group column has only %s, so training or validation may get no "+
-			"rows; pass a column such as the order number to --group",
-			format.Count(len(p.words), "value")))
+// checkGroupCount rejects a given group column that has too few values to split the rows by. A short
+// file with a few orders passes.
+func (d *drafter) checkGroupCount() error {
+	p := d.groupColumn()
+	if p == nil || d.choices.Group == "" || d.how.AsIs || p.words == nil || len(p.words) > fewWords ||
+		p.values <= fewWords*len(p.words) {
+		return nil
 	}
+	return usererr.WithHint(fmt.Errorf("%s: column %s: the group column has only %s, so training or "+
+		"validation may get no rows", d.name, p.name, format.Count(len(p.words), "value")),
+		"pass a column such as the order number to --group, or --group none; --as-is keeps this one")
 }
 
 // countGroupsOnce removes the later rows of each group from the target, if the label is a property

@@ -174,23 +174,31 @@ func (c *collection) laterOwners(s *schemas.Schema, file int) (inherited int, ot
 	return inherited, others
 }
 
-// skipOtherOwners makes imports skip the rows that would inherit from another customer's row.
-func (c *collection) skipOtherOwners(out *Draft) {
+// skipOtherOwners makes imports skip the rows that would inherit from another customer's row. More
+// than a few suggest that order numbers are reused, so the user must allow them.
+func (c *collection) skipOtherOwners(out *Draft) error {
+	const few = 4
 	for i, e := range c.files {
 		_, rows := c.laterOwners(out.Schema, i)
 		if rows == nil {
 			continue
 		}
 		bad := e.skipped.Rows + e.outlierRows + c.undated(out.Schema, i) + len(rows)
+		name, line := e.locator.Place(e.name, e.lines[rows[0]])
+		text := fmt.Sprintf("%s:%d: the customer differs from that on the first line with the same %s "+
+			"(%s in total)", name, line, c.group, format.Count(len(rows), "row"))
+		if len(rows) > few && bad > e.how.SkipBad {
+			return usererr.WithHint(errors.New(text), fmt.Sprintf("name the order number with --group "+
+				"and the customer with --owner, or skip these rows with --skip-bad %d", bad))
+		}
 		e.how.SkipBad = max(e.how.SkipBad, bad)
 		if len(c.files) == 1 {
 			out.How.SkipBad = e.how.SkipBad
 		}
-		name, line := e.locator.Place(e.name, e.lines[rows[0]])
-		out.Warnings = append(slices.Clip(out.Warnings), fmt.Sprintf("%s:%d: the customer differs from "+
-			"that on the first line with the same %s (%s in total); such rows are skipped; correct them, "+
-			"or pass --skip-bad N to later imports", name, line, c.group, format.Count(len(rows), "row")))
+		out.Warnings = append(slices.Clip(out.Warnings), text+"; such rows are skipped; correct them, "+
+			"or pass --skip-bad N to later imports")
 	}
+	return nil
 }
 
 // markInherited sets Inherit in the draft's columns and suggestions, and adds the group column.

@@ -179,6 +179,9 @@ func (c *collection) draft() (*Draft, error) {
 		out.How = c.files[0].how
 	}
 	if c.suggests {
+		if err := c.skipOtherOwners(out); err != nil {
+			return nil, err
+		}
 		c.suggestIdentity(all, out)
 	} else {
 		if err := c.setOwnerAndKey(all, out); err != nil {
@@ -351,16 +354,7 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 		}
 	}
 	for _, e := range unfit {
-		_, err := c.check(e, s)
-		// choir try can use a single file even if its key column has invalid values. Validate the
-		// file again without key columns. If that succeeds, report the original error as a warning.
-		if err != nil && len(c.files) == 1 {
-			refusal := err
-			if _, err = c.check(e, s.WithoutKeys()); err == nil {
-				out.Warnings = append(out.Warnings, "an import would reject the file: "+refusal.Error())
-			}
-		}
-		if err != nil {
+		if _, err := c.check(e, s); err != nil {
 			return nil, err
 		}
 	}

@@ -62,7 +62,10 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	}
 	owner := c.chooseOwner(all, out)
 	if owner == nil {
-		c.skipOtherOwners(out) // a recommender has its owner column already
+		// A recommender has its owner column already.
+		if err := c.skipOtherOwners(out); err != nil {
+			return err
+		}
 		return c.setKey(all, out)
 	}
 	with, skipBad := *out, map[*nodeFile]int{}
@@ -72,7 +75,9 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	c.setOwner(&with, owner)
 	refusal := c.checkOwnerInAll(owner)
 	if refusal == nil {
-		c.skipOtherOwners(&with)
+		if err := c.skipOtherOwners(&with); err != nil {
+			return err
+		}
 		refusal = c.setKey(all, &with)
 	}
 	if refusal == nil {

@@ -24,7 +24,6 @@ func (c *collection) draftOne() (d *Draft, err error) {
 
 // suggestIdentity names a key and an owner column, but leaves the schema without them.
 func (c *collection) suggestIdentity(all *drafter, out *Draft) {
-	c.skipOtherOwners(out)
 	out.Owner = all.suggestOwner(out.Schema)
 	for _, key := range c.keys(all, out.Schema) {
 		if s, _ := c.keyed(out, key); s.Validate() == nil && c.identifies(key) {

@@ -250,14 +250,12 @@ func TestFilesGetTheirFormatForAGivenSchema(t *testing.T) {
 	}
 }
 
-// choir try with a single file reads no keys, so it only warns about what an import would reject.
-func TestOneFileNeedNotFitTheKey(t *testing.T) {
+func TestOneFileMustFitTheKey(t *testing.T) {
 	const schema = `{name: own, unit: row, label: back, columns: [{name: id, key: true},
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	for _, file := range []string{with("id", cycle("a b")), labelled("yes no")} {
-		d, err := draftChain(t, Flags{}, schema, file)
-		if err != nil || !strings.Contains(d.warned, "warning: an import would reject the file") {
-			t.Errorf("%q, %v", d.warned, err)
+		if _, err := draftChain(t, Flags{}, schema, file); err == nil {
+			t.Error("a file that an import would reject is accepted")
 		}
 	}
 	if _, err := draftChain(t, Flags{}, schema, "id,total,back\n1,500,no\n"); err == nil {

@@ -419,6 +419,9 @@ func TestDraftsAgreeWithImports(t *testing.T) {
 	checkDrafts(t, map[string]draftCase{
 		"two customers": {files: mixed, label: "back",
 			wantJoint: all(otherOwner, "--skip-bad 1", "\n  - {name: customer_id,.*owner: true")},
+		"reused order numbers": {label: "back", flags: DraftFlags{Owner: "customer_id"},
+			files:   lines(func(order int) string { return onlyIf(order%25 == 0, "C99") }),
+			refusal: "(?s)the customer differs .*--skip-bad 6"},
 		"two customers in a given owner column": {files: mixed, label: "back",
 			flags: DraftFlags{Owner: "customer_id"}, want: all(otherOwner, "--skip-bad 1")},
 		"an owner that is not listed": {files: lines(func(int) string { return "" }), label: "back",
@@ -458,7 +461,7 @@ func TestDraftExplainsDoubtfulChoices(t *testing.T) {
 		"addresses stay hashed": {files: column("收货地址", street), label: "back", flags: address,
 			want: all("name: 收货地址, kind: id.*hashed: true"), not: all("categories:")},
 		"few groups": {files: column("payment", cycle("card cash bill")), label: "back",
-			flags: DraftFlags{Group: "payment"}, want: all("the group column has only 3 values")},
+			flags: DraftFlags{Group: "payment"}, refusal: "the group column has only 3 values"},
 		"a status may change": {files: all(webShop(4001)), label: "Financial Status",
 			positive: "refunded",
 			want:     all("can still become a yes.*--label-delay 30d\n", "inherited")},
