@@ -170,6 +170,18 @@ func TestAGroupHasOneOwner(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 
+	reused := head
+	for line := range 10 {
+		reused += fmt.Sprintf("%d,r%d,%d,0\n", 10+line, line/2, 7+line%2)
+	}
+	if _, err := s.Import(t.Context(), strings.NewReader(reused), Source{}); err == nil ||
+		!strings.Contains(err.Error(), "5 such groups") {
+		t.Errorf("reused order numbers: %v", err)
+	}
+	var asIs Source
+	asIs.CSV.AsIs = true
+	importOrders(t, s, reused, asIs)
+
 	must(t, s.SetSchema(linesSchema(t, orderGroup, keyedID, `,"inherit":true`)))
 	file := head + "1,a,7,0\n2,b,7,1\n3,c,,1\n4,a,8,0\n"
 	_, imported := s.Import(t.Context(), strings.NewReader(file), Source{})

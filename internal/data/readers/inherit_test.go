@@ -204,9 +204,9 @@ func TestInheritedCategoriesAndOwners(t *testing.T) {
 func TestGroupsWithoutTheirFirstLineAreSkipped(t *testing.T) {
 	const cut = "A,,,1,\nA,,,2,\nB,2026-03-01,5,3,x\nA,,7,4,\nC,,,5,\nB,,,6,"
 	for _, c := range []struct{ inherit, want, warning string }{
-		{"at total y", "3 6 ", "skipped 4 rows"},
+		{"at total y", "3 6 ", "skipped 3 rows"},
 		{"total y", "1 2 3 4 5 6 ", ""}, // an order may have neither
-		{"total y a b", "3 6 ", "skipped 4 rows"},
+		{"total y a b", "3 6 ", "skipped 3 rows"},
 		{"total", "1 2 3 4 5 6 ", ""},
 		{"y", "1 2 3 4 5 6 ", ""},
 	} {
@@ -220,8 +220,13 @@ func TestGroupsWithoutTheirFirstLineAreSkipped(t *testing.T) {
 		}
 		csv := "a,b,order,at,total,qty,y\n,," + strings.ReplaceAll(cut, "\n", "\n,,")
 		for _, text := range []string{csv, asJSONLines(csv), asWorkbook(t, csv)} {
+			// Only group A is cut by the start of the file. The line of C is a bad row.
+			_, err := readers.Format("").Check(strings.NewReader(text), "f", s, readers.CSV{})
+			if (err != nil) != (c.warning != "") {
+				t.Errorf("inherit %s: %v", c.inherit, err)
+			}
 			got := ""
-			skipped, err := readers.Format("").Read(strings.NewReader(text), "f", s, readers.CSV{},
+			skipped, err := readers.Format("").Read(strings.NewReader(text), "f", s, readers.CSV{SkipBad: 1},
 				func(_ int, row schemas.Row) error {
 					got += fmt.Sprint(row[0], " ")
 					return nil

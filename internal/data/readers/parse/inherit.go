@@ -34,7 +34,8 @@ type inheritance struct {
 	sparse bool
 	// scoring is true in batch prediction, which needs a result for every line.
 	scoring  bool
-	headless int // number of lines that were skipped with errHeadless
+	started  bool // whether the file's first group has begun
+	headless int  // number of lines that were skipped with errHeadless
 }
 
 // newInheritance returns nil if none of the columns that are read inherits.
@@ -72,12 +73,14 @@ var (
 		"could not be read; correct that line")
 	errFirstTooFar = errors.New("the first line of this row's group is too far above to inherit " +
 		"from; sort the file so that the lines of a group are adjacent")
+	errFirstAbsent = errors.New("this row's group does not start with the line that holds the " +
+		"inherited values; export all lines of a group together, with that line first")
 	errOtherOwner = errors.New("the customer differs from that on the first line of this row's " +
 		"group; correct the row, or choose a group column that identifies one order")
 )
 
-// errHeadless means that the file lacks the first line of a line's group, as when an export starts
-// in the middle of an order. Such a line is skipped, because it would replace a complete stored row.
+// errHeadless means that the file starts in the middle of a line's group, and so lacks that group's
+// first line. Such a line is skipped, because it would replace a complete stored row.
 var errHeadless = errors.New("the first line of the group is missing")
 
 // fill replaces the empty cells of one line. cells[i] belongs to h.columns[i].
@@ -110,8 +113,7 @@ func (h *inheritance) fill(group any, cells []any) error {
 		}
 	}
 	if first.headless {
-		h.headless++
-		return errHeadless
+		return h.skipHeadless(first)
 	}
 	return nil
 }
@@ -143,17 +145,27 @@ func (h *inheritance) startGroup(name string, cells []any, afterDamage bool) err
 		first.err = errFirstDamaged
 	case allEmpty && !h.scoring && h.expectsValues():
 		first.headless = true
+		first.cut = !h.started
 	case allEmpty:
 		h.sparse = true
 	}
+	h.started = true
 	if err := h.firsts.add(name, first); err != nil || !anyEmpty {
 		return err
 	}
 	if first.headless {
-		h.headless++
-		return errHeadless
+		return h.skipHeadless(first)
 	}
 	return first.err
+}
+
+// skipHeadless returns the error for a line of a group whose first line is absent.
+func (h *inheritance) skipHeadless(first firstCells) error {
+	if !first.cut {
+		return errFirstAbsent
+	}
+	h.headless++
+	return errHeadless
 }
 
 // expectsValues reports whether a new group's line without any inherited cell must be a later line.
@@ -172,10 +184,8 @@ func (h *inheritance) warnings(file string) []string {
 	if h == nil || h.headless == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: skipped %s whose group does not start with the line that "+
-		"holds the inherited values; export all lines with the same %s together, with that line first",
-		file,
-		format.Count(h.headless, "row"), h.schema.Columns[h.group].Name)}
+	return []string{fmt.Sprintf("%s: skipped %s, because the file starts in the middle of a group "+
+		"with the same %s", file, format.Count(h.headless, "row"), h.schema.Columns[h.group].Name)}
 }
 
 func (h *inheritance) isEmpty(cell any) bool {
@@ -211,7 +221,7 @@ func (f *rowReader) inheritError(line int, err error) error {
 		return err
 	}
 	if err == nil || errors.Is(err, errFirstDamaged) || errors.Is(err, errFirstTooFar) ||
-		errors.Is(err, errOtherOwner) {
+		errors.Is(err, errFirstAbsent) || errors.Is(err, errOtherOwner) {
 		return f.badRow(line, err)
 	}
 	name, line := f.locator.Place(f.name, line)

@@ -19,8 +19,9 @@ const (
 type firstCells struct {
 	cells []any
 	err   error // not nil if the group's real first line is unknown
-	// headless is true if the line only continues its group; see errHeadless.
+	// headless is true if the line only continues its group.
 	headless bool
+	cut      bool // whether such a group is the first of the file
 }
 
 // firstLines holds the first lines of recent groups in two generations. Of older groups it keeps

@@ -52,22 +52,27 @@ func (g *GroupOwners) Add(line int, row schemas.Row) (err error) {
 	return err
 }
 
-// Mixed returns the number of groups with several owners, and two conflicting lines of one of them.
-func (g *GroupOwners) Mixed() (groups int, lines [2]uint64, err error) {
+// Mixed returns the number of groups with several owners, the number of groups with any, and two
+// conflicting lines of one group.
+func (g *GroupOwners) Mixed() (mixed, groups int, lines [2]uint64, err error) {
 	if g == nil {
-		return 0, lines, nil
+		return 0, 0, lines, nil
 	}
 	var first sorter.Record
 	var counted uint64 // hash of the last group that was counted
 	err = g.byGroup.Each(func(r *sorter.Record) error {
+		if r[0] != first[0] {
+			groups++
+		}
 		switch {
 		case r[0] != first[0] || r[1] != first[1]:
 			first = *r
 		case r[2] != first[2] && r[0] != counted:
-			groups, counted = groups+1, r[0]
+			mixed++
+			counted = r[0]
 			lines = [2]uint64{min(first[3], r[3]), max(first[3], r[3])}
 		}
 		return nil
 	})
-	return groups, lines, err
+	return mixed, groups, lines, err
 }
