@@ -431,6 +431,7 @@ func importHint(err error) error {
 func (c *Command) chooseTable(
 	ctx context.Context, t *cli.Terminal, h target,
 ) (target, *schemas.Schema, error) {
+	c.imports = true
 	h, schema, err := c.schemaOf(ctx, t, h, c.Schema, true)
 	if err == nil && schema == nil {
 		err = usererr.Usage("the node has no schema yet",

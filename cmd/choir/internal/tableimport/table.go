@@ -22,6 +22,10 @@ type TableFlag struct {
 	// OwnSchema lets a schema that only widens a table also mark its existing columns as shareable,
 	// and change logPredictions.
 	OwnSchema bool `kong:"-"`
+	// DeleteLog lets a schema without logPredictions delete the table's log without asking.
+	DeleteLog bool `kong:"-"`
+	// imports is true for choir data import, whose schema must describe what is stored.
+	imports bool
 }
 
 // TableHint adds a hint to an error about the choice of a table.
@@ -98,12 +102,16 @@ func (f TableFlag) setSchema(
 		if widen && !f.OwnSchema {
 			keepUnshared(t, held, schema)
 		}
-		if widen {
-			schema, err = widened(ctx, t, table, held, schema, hasRows(all, name))
-		} else if read != nil {
+		switch {
+		case read != nil && (!widen || f.imports):
 			err = usererr.WithHint(fmt.Errorf("table %s already has rows with column %s, so the column "+
 				"cannot be ignored",
 				name, read[0]), ignoreHint)
+		case widen:
+			schema, err = widened(ctx, t, table, held, schema, hasRows(all, name))
+		case logged && !schemas.LogsPredictions(schema):
+			err = cli.Confirm(t, f.DeleteLog, "The schema lacks logPredictions: true. Delete the "+
+				"prediction log of table "+name+"?")
 		}
 		if err == nil && widen && !f.OwnSchema {
 			schema, err = keepLogSetting(ctx, t.Err, table, schema, held.LogPredictions, hasRows(all, name))
@@ -126,7 +134,7 @@ func (f TableFlag) setSchema(
 		reportLogSetting(t.Err, name, logged, schemas.LogsPredictions(schema))
 	}
 	for _, column := range read {
-		fmt.Fprintf(t.Err, "warning: table %s still reads column %s, which the schema ignores; %s\n",
+		fmt.Fprintf(t.Err, "note: the job ignores column %[2]s, but table %[1]s still stores it; %[3]s\n",
 			name, column, ignoreHint)
 	}
 	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {

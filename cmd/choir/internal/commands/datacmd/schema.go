@@ -30,7 +30,7 @@ type schemaCommand struct {
 	File string `arg:"" optional:"" help:"A YAML or JSON schema to set. If the table already has rows, the new schema may only extend the old one." type:"path"`
 	tableimport.TableFlag
 	Accept bool   `help:"Show the table changes and new tables that the node's jobs need, and apply them after confirmation."`
-	Yes    bool   `help:"For --accept: do not ask for confirmation."`
+	Yes    bool   `help:"For --accept, or a FILE that deletes the prediction log: do not ask for confirmation."`
 	All    bool   `help:"Also show rare values and values that look like personal data. If a table sets grow: true, imports can add such values to its schema."`
 	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
 
@@ -79,8 +79,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			"and no flags that describe one", "run choir data schema --accept")
 	case c.Accept:
 		return c.accept(ctx, t)
-	case c.Yes:
-		return usererr.Usage("--yes requires --accept", "")
+	case c.Yes && c.File == "":
+		return usererr.Usage("--yes requires --accept or FILE", "")
 	case c.Draft != "" && (c.File != "" || c.JSON()):
 		return usererr.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
 			"choir data schema --draft "+filepath.Base(c.Draft)+" > schema.yaml")
@@ -108,6 +108,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
+	c.DeleteLog = c.Yes
 	h, schema, err := c.SchemaOf(ctx, t, h, c.File, false)
 	if err == nil && schema != nil && c.NoCustomers {
 		schema, err = tableimport.DeclareNoCustomers(ctx, h)
