@@ -122,6 +122,9 @@ func (c *Command) try(
 	if err == nil {
 		err = schemas.CheckBuiltinLabel(chain.Schema)
 	}
+	if err == nil && chain.Overlap != nil {
+		err = rowsfile.WithHint(chain.Overlap)
+	}
 	if err != nil || c.DryRun {
 		return err
 	}
