@@ -83,7 +83,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	f.RefreshAddresses(ctx)
 	v := liveJobView(ctx, f, s)
-	v.address(s, f.Reader)
+	if !c.JSON() {
+		v.address(s, f.Reader)
+	}
 	if v.Terms, err = termsOf(s); err != nil {
 		return err
 	}

@@ -159,7 +159,8 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	return v
 }
 
-// address adds the reader's flags to the commands in the view of s.
+// address adds the reader's flags to the commands in the view of s. JSON output goes without
+// them, so that it is the same for every reader.
 func (v *jobView) address(s *choirv1.JobStatus, reader advice.Context) {
 	v.Reason = v.why.Advice().In(reader)
 	v.Notes = reader.Address(s.Offers, s.Notes...)

@@ -79,10 +79,10 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if v.State != state.JobRunning { // an overview is too expensive for every round
 			v = liveJobView(ctx, f, s)
 		}
-		v.address(s, f.Reader)
 		if c.JSON() {
 			return cli.PrintJSON(t.Out, v)
 		}
+		v.address(s, f.Reader)
 		return cmp.Or(w.print(v), w.printStragglers(v, time.Now()))
 	})
 	if err != nil {
