@@ -21,6 +21,7 @@ type profile struct {
 	name         string
 	header       coltype.Header
 	zone         string // the time zone that the file declares for this column
+	timeOfDay    string // the column whose cells are joined to this column's dates
 	offsets      offsets
 	probe        *parse.Probe
 	unit         string // unit (such as €) in the first file, if the profile combines several files
@@ -58,6 +59,7 @@ type profile struct {
 	long           bool    // whether a value exceeds maxCategoryBytes
 	longValues     int     // number of such values
 	clock          bool    // whether a value is a time of day without a date
+	namedAsTime    bool    // see drafter.namesTime
 	periodValues   int     // number of months or weeks before the first other value
 	hasZero        bool    // whether a number is 0
 	bare           bool    // whether all numbers have only digits and a decimal point
@@ -66,6 +68,7 @@ type profile struct {
 	high           float64 // the largest number
 	whole          bool    // whether all numbers are integers
 	rising         bool    // whether the numbers are strictly increasing
+	climbs         bool    // whether any number is larger than the previous number
 	falls          bool    // whether any number is smaller than the previous number
 	nonNumbers     int     // number of values that are not numbers, up to maxNonNumbers
 	firstNonNumber string  // the first value that is not a number
@@ -277,7 +280,10 @@ func (p *profile) try(t *candidate, text string) {
 		p.checks.Number(*p.line, into[0])
 	case c.Kind == schemas.Time:
 		var x float64
-		t.rejected = schemas.ParseNumber(text, &x) == nil || !p.periods && schemas.IsPeriod(text)
+		_, serial := schemas.SerialDate(text)
+		number := serial || schemas.ParseNumber(text, &x) == nil
+		t.rejected = number && !p.isSerialDate(text) || !p.periods && schemas.IsPeriod(text)
+		c.Counter = number && t.rejected
 		p.clock = p.clock || schemas.ClockOnly(text)
 		p.offsets.observe(p.probe.YearFirst(text))
 	case c.Kind == schemas.Sequence:
@@ -295,6 +301,7 @@ func (p *profile) number(x float64) {
 	p.low, p.high = min(p.low, x), max(p.high, x)
 	p.whole = p.whole && x == math.Trunc(x)
 	p.rising = p.rising && x > p.last
+	p.climbs = p.climbs || x > p.last && !math.IsInf(p.last, -1)
 	p.falls = p.falls || x < p.last
 	p.hasZero = p.hasZero || x == 0
 	p.last = x

@@ -138,18 +138,19 @@ func (d *drafter) customerColumn(item *profile) *profile {
 
 // orderColumn returns the column that puts the rows of an interaction log in chronological order,
 // or nil if there is none. It prefers a date column, then a numeric column whose name suggests a
-// time. In a file with few columns, it also accepts order numbers that never decrease.
+// time. In a file with few columns, it also accepts order numbers that are sorted.
 func (d *drafter) orderColumn(item *profile) *profile {
 	if p := d.timeColumn(); p != nil && !p.clock {
 		return p
 	}
 	number := func(p *profile) bool {
-		return p != item && p.fits(schemas.Numeric) && p.bare &&
+		return p != item && p.fits(schemas.Numeric) && p.bare && !durationNames.MatchString(p.name) &&
 			(p.column.Kind == schemas.Numeric || p.column.Kind == schemas.ID)
 	}
 	return cmp.Or(d.lastColumn(func(p *profile) bool { return number(p) && p.header.Time }),
 		d.lastColumn(func(p *profile) bool {
-			return number(p) && p.header.Reference && !p.falls && len(d.columns) <= narrowLog
+			return number(p) && p.header.Reference && !(p.falls && p.climbs) &&
+				len(d.columns) <= narrowLog
 		}))
 }
 
@@ -193,7 +194,8 @@ func (d *drafter) takeLog(item, visitor, when *profile, used []*profile, out *Dr
 		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(n), "item looks like personal data "+
 			"and is", "items look like personal data and are")+" not listed")
 	}
-	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
+	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true,
+		Counter: when.isCounter()}
 	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+when.missing(d.rows))
 	out.Schema.Baskets = true
 	for _, p := range d.columns {

@@ -19,6 +19,7 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	uses := preferring(c.uses, func(u use) bool { return u.Owner })
 	uses = preferring(uses, func(u use) bool { return u.Group })
 	uses = preferring(uses, func(u use) bool { return u.Session || u.Event || u.Search })
+	uses = preferring(uses, func(u use) bool { return u.Cancelled && !m.out.Baskets })
 	uses = preferring(uses, func(u use) bool { return c.entity && u.Entity })
 	// A draft in which the column is only a key ignores it as an input.
 	for _, u := range uses {
@@ -32,6 +33,9 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	}
 	out = uses[0].Column
 	out.Name = c.names[0]
+	if out.Cancelled && !m.out.Baskets && m.out.History == nil { // after --history none
+		return out, false
+	}
 	if out.Of == "" { // a derived column is not read from files
 		out.Aliases = append([]string(nil), c.names[1:]...)
 	}
@@ -177,6 +181,9 @@ func (m *merger) combine(out *schemas.Column, u use) {
 	}
 	out.Max, out.Length = max(out.Max, u.Max), max(out.Length, u.Length)
 	out.Remarks = out.Remarks || u.Remarks
+	out.Counter = out.Counter || u.Counter
+	out.TimeOfDay = cmp.Or(out.TimeOfDay, u.TimeOfDay)
+	out.Count = out.Count || u.Count
 	out.Open, out.Inherit = out.Open || u.Open, out.Inherit || u.Inherit
 	out.Required, out.Shareable = out.Required && u.Required, out.Shareable && u.Shareable
 }

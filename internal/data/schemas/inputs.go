@@ -99,7 +99,7 @@ func (s *Schema) ReadInputs(
 	rows, given := into.make(n, places[len(s.Columns)]), make([]bool, len(s.Columns))
 	image, byName := s.ImageInput(), s.indexIfWide()
 	var ends []endInput
-	for name, column := range inputs {
+	for name, column := range s.withJoinedTimes(inputs) {
 		if name != "" && name == image {
 			if err := s.readImages(column, rows, given); err != nil {
 				return nil, err
@@ -139,7 +139,8 @@ func (s *Schema) ReadInputs(
 		}
 		zones := Zones{Hours: s.Columns[i].Zone}
 		for k := 0; s.Columns[i].Kind == Time && k < min(n, column.Len()); k++ {
-			if err := s.setParts(rows[k], places, column.text(k), zones); err != nil {
+			text := DateText(&s.Columns[i], strings.TrimSpace(column.text(k)))
+			if err := s.setParts(rows[k], places, text, zones); err != nil {
 				return nil, fmt.Errorf("row %d: %w", k+1, err)
 			}
 		}

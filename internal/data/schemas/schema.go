@@ -114,11 +114,19 @@ type Column struct {
 	Key bool `json:"key,omitempty"`
 	// Shape is the shape of an image column. It must equal Schema.Image.
 	Shape []int `json:"shape,omitempty"`
+	// Bits makes an image column store 16 bits per sample. It is the number of bits that the images
+	// use, from 9 to 16, and so defines white. Without it, the column stores 8 bits.
+	Bits int `json:"bits,omitempty"`
 	// Aliases lists other names that the column may have in files.
 	Aliases []string `json:"aliases,omitempty"`
 	// Zone is the time zone of a time column, as a name or an offset such as +08:00. The hour,
 	// weekday and month are derived in this zone.
 	Zone string `json:"zone,omitempty"`
+	// TimeOfDay names the file column that holds the time of day for this column's dates.
+	TimeOfDay string `json:"timeOfDay,omitempty"`
+	// Counter marks a time column whose numbers only order the rows, such as order numbers. Without
+	// it, a number from 20,000 to 80,000 is a spreadsheet's serial date.
+	Counter bool `json:"counter,omitempty"`
 	// Keep makes a text column store the original text, so that an external trainer or a text
 	// encoder can use it later. It makes an entity column store its ids beside their hashes.
 	Keep bool `json:"keep,omitempty"`
@@ -155,9 +163,12 @@ type Column struct {
 	// Quantity marks the numeric column of a purchase log that holds the number of units. A row
 	// with a negative quantity cancels earlier units. The column is not a feature.
 	Quantity bool `json:"quantity,omitempty"`
-	// Cancelled marks a boolean column of a purchase log. A row in which it is true is not a
-	// purchase. The column is not a feature.
+	// Cancelled marks a boolean column of a purchase log, or of a schema with totals. A row in which
+	// it is true is neither a purchase nor demand. The column is not a feature.
 	Cancelled bool `json:"cancelled,omitempty"`
+	// Count marks the numeric label of totals whose files have no quantity. An absent or empty cell
+	// counts as 1.
+	Count bool `json:"count,omitempty"`
 	// Session marks the column of an event log that identifies a visit. It stores a hash of the id.
 	Session bool `json:"session,omitempty"`
 	// Event marks the category column of an event log that says what the visitor did.
@@ -291,7 +302,7 @@ func (s *Schema) Validate() error {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := cmp.Or(s.checkTextLabel(), s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
-		s.checkEvents(), s.checkBaskets()); err != nil {
+		s.checkEvents(), s.checkBaskets(), s.checkCount()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := s.checkSplitBy(); err != nil {
@@ -420,10 +431,11 @@ func (c *Column) checkFields() error {
 			"buckets, words, characters or seed", []Kind{Text}},
 		{c.Keep && !c.Entity || c.Encoder != "" || c.Digest != "" || c.Dim != 0,
 			"keep, encoder, digest or dim", []Kind{Text}},
-		{c.Shape != nil, "shape", []Kind{Image}},
+		{c.Shape != nil || c.Bits != 0, "shape or bits", []Kind{Image}},
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
 		{c.Zone != "", "zone", []Kind{Time}},
+		{c.Counter, "counter", []Kind{Time}},
 		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
 		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
 		{c.Remarks, "remarks", []Kind{Numeric, Time}},
@@ -431,6 +443,7 @@ func (c *Column) checkFields() error {
 		{c.FromHistory, "fromHistory", []Kind{Numeric}},
 		{c.Quantity, "quantity", []Kind{Numeric}},
 		{c.Cancelled, "cancelled", []Kind{Boolean}},
+		{c.Count, "count", []Kind{Numeric}},
 		{c.Session, "session", []Kind{Key}},
 		{c.Event, "event", []Kind{Category}},
 		{c.Search, "search", []Kind{Text}},
@@ -544,7 +557,7 @@ func (c *Column) values() int {
 		}
 		return keyValues
 	case Image:
-		return (pixelsOf(c.Shape) + imagefile.Packed - 1) / imagefile.Packed
+		return (c.imageBytes() + imagefile.Packed - 1) / imagefile.Packed
 	}
 	return 1
 }

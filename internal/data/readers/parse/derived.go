@@ -41,6 +41,9 @@ func (f *fieldParser) parseEnd(
 		return f.parse(s, end.column, "", into)
 	}
 	date, _ := f.times.reorder(end.text)
+	if f.times.numbers.rowIsSerial || s.Columns[end.column].Duration == "days" {
+		date, _ = schemas.SerialDate(date) // before the file's zone is applied
+	}
 	v, err := schemas.Elapsed(s, &s.Columns[end.column], start, f.times.inZone(date))
 	if err != nil {
 		return err
@@ -74,6 +77,11 @@ func (f *tableReader) findDurations() {
 			rows.durationsIn = append(rows.durationsIn, i)
 		}
 	}
+}
+
+// isCount reports whether column k counts the lines. A row that is to be scored has no count.
+func (f *rowReader) isCount(k int) bool {
+	return f.schema.Columns[k].Count && f.fields.config.scoring == nil
 }
 
 // setAbsent handles a column that a JSON object lacks. This is the same as an empty cell, except

@@ -37,7 +37,7 @@ type fieldParser struct {
 	growth      *growth.Growth
 	lastEmpty   bool // true if the most recently parsed field was empty
 	lastGuest   bool // true if it had a marker such as NA instead of a string id
-	saw16Bits   bool // true if any image was a 16-bit PNG
+	imageDepth  int  // see noteDepth
 	sawPositive bool // true if any row's label equalled Config.Positive
 	// `yes` and `no` are the words that the file uses for true and false in a boolean label. `yes`
 	// is Config.Positive, and `no` is the first other label value in the file.
@@ -60,6 +60,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	f.openCounts = make([][2]int, len(s.Columns))
 	f.times.chooseZones(config, s, "")
 	f.times.order, f.times.given = config.Dates, config.Dates != ""
+	f.times.numbers = newTimeNumbers(config.storedTime)
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}
@@ -75,9 +76,12 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 // parse parses a field's text as a value of column k, and writes the result to `into`.
 func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float64) error {
 	c := &s.Columns[k]
+	if c.Kind == schemas.Time && f.times.numbers.counts && !c.Counter {
+		c = new(*c)
+		c.Counter = true
+	}
 	text = strings.TrimSpace(text)
-	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) ||
-		c.Search && schemas.IsMissingWord(text) {
+	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) {
 		text = ""
 	}
 	if f.config.Texts != nil {
@@ -213,7 +217,7 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 			return f.numbers[k].plain(text)
 		}
 	case c.Kind == schemas.Time:
-		return f.times.inZone(f.times.yearFirst(text)), nil
+		return f.times.inZone(f.times.yearFirst(f.times.numbers.date(c, text))), nil
 	case c.Kind == schemas.Boolean && f.yes != "" && c.Name == s.Label:
 		return f.parseLabel(schemas.Composed(text))
 	case c.Kind == schemas.Boolean && f.labels.yes != "" && c.Name == s.Label:
@@ -290,9 +294,6 @@ func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
 				"categories and are treated as missing; add the frequent values to the schema",
 				s.Columns[i].Name, unlisted, values))
 		}
-	}
-	if f.saw16Bits {
-		all = append(all, depthWarning)
 	}
 	return append(all, f.times.warnings(time.Now())...)
 }

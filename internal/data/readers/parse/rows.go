@@ -125,7 +125,7 @@ func (f *rowReader) readAll(
 			return f.skipped, err
 		}
 	}
-	if err := f.finishDialect(); err != nil {
+	if err := cmp.Or(f.finishDialect(), f.checkTimeNumbers()); err != nil {
 		return f.skipped, err
 	}
 	if err := f.badRows.Check(&f.skipped); err != nil {
@@ -336,6 +336,10 @@ func (f *rowReader) countLabel(value float64, err error) error {
 
 // setText reads one column of a row from the text of a field.
 func (f *rowReader) setText(row schemas.Row, k int, text string) error {
+	if f.isCount(k) && strings.TrimSpace(text) == "" {
+		row[f.places[k]] = 1
+		return nil
+	}
 	if k == f.label && f.fields.config.Unlabelled && strings.TrimSpace(text) == "" &&
 		!f.schema.Columns[k].Filled || f.fields.config.scoring.skips(k) {
 		return nil
@@ -369,14 +373,20 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	if err != nil || len(f.faults) > faults || f.schema.Columns[k].Kind != schemas.Time {
 		return err
 	}
-	f.fields.times.observe(row[f.places[k]])
+	row[f.places[k]], err = f.fields.times.observe(&f.schema.Columns[k], row[f.places[k]])
+	if err != nil {
+		return f.columnError(f.schema.Columns[k].Name, err)
+	}
 	if math.IsNaN(row[f.places[k]]) {
 		text = ""
 	}
-	text = f.fields.times.yearFirst(strings.TrimSpace(text))
+	text = strings.TrimSpace(text)
+	numbers := &f.fields.times.numbers
+	numbers.observe(&f.schema.Columns[k], text, row[f.places[k]])
+	text = f.fields.times.yearFirst(numbers.date(&f.schema.Columns[k], text))
 	if zoneless := f.fields.config.Zoneless; zoneless != nil {
-		*zoneless = (f.fields.config.Zone == "" || f.fields.times.earlierZone != "") &&
-			schemas.Zoneless(text)
+		*zoneless = isDateInDigits(text) ||
+			(f.fields.config.Zone == "" || f.fields.times.earlierZone != "") && schemas.Zoneless(text)
 	}
 	if texts := f.fields.config.Texts; texts != nil {
 		(*texts)[k] = f.fields.times.inZone(text)

@@ -10,7 +10,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/runs"
@@ -83,7 +82,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	f.RefreshAddresses(ctx)
 	v := liveJobView(ctx, f, s)
-	v.address(s, f.Reader)
+	if !c.JSON() {
+		v.address(s, f.Reader)
+	}
 	if v.Terms, err = termsOf(s); err != nil {
 		return err
 	}
@@ -196,7 +197,7 @@ func (v *jobView) printRuns(out io.Writer) error {
 			name += " (trial)"
 		}
 		tab.Add(name, c.Time, c.Rounds, c.Parties, c.Metric+parenthesized(c.Caveat), c.Baseline,
-			c.Outcome, c.Release, string(format.ShowBidi([]byte(c.Reason))))
+			c.Outcome, c.Release, c.Reason)
 	}
 	fmt.Fprintln(out)
 	err := tab.Print(out, "")

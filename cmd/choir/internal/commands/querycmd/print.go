@@ -2,7 +2,6 @@ package querycmd
 
 import (
 	"cmp"
-	"encoding/csv"
 	"fmt"
 	"io"
 	"math"
@@ -11,9 +10,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/job/query"
 	"choir.example/internal/present/format"
-	"choir.example/simulate/report"
 )
 
 // suppressionNote warns that nodes omit small groups of rows from their totals. It is printed with
@@ -32,7 +31,7 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	case "json":
 		return printJSON(t.Out, r, notes)
 	case "csv":
-		err = printCSV(t.Out, c.resultTable(r))
+		err = printCSV(cli.Data(t.Out), c.resultTable(r))
 	default:
 		err = printTable(t.Out, c.resultTable(r))
 	}
@@ -236,13 +235,13 @@ func formatQuantile(m query.MeasureResult, percent float64) string {
 func printTable(w io.Writer, s resultTable) error {
 	var head []string
 	for _, h := range s.head {
-		head = append(head, format.OneLine(strings.ToUpper(h.join(" "))))
+		head = append(head, strings.ToUpper(h.join(" ")))
 	}
 	table := cli.NewDataTable(head...)
 	for _, line := range s.lines {
 		var cells []any
 		for _, text := range line {
-			cells = append(cells, format.OneLine(text))
+			cells = append(cells, text)
 		}
 		table.Add(cells...)
 	}
@@ -262,10 +261,5 @@ func printCSV(w io.Writer, s resultTable) error {
 		head = append(head, h.join("_"))
 	}
 	lines := append([][]string{head}, s.lines...)
-	for _, line := range lines {
-		for i, text := range line {
-			line[i] = report.Inert(text)
-		}
-	}
-	return csv.NewWriter(w).WriteAll(lines)
+	return csvwriter.New(w).WriteAll(lines)
 }
