@@ -13,8 +13,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A yes/no label that is derived from a cell takes every row that is still open for a no. Only the
-// owner knows which rows those are, so the draft asks. The data only supply a proposal.
+// A yes/no label that is derived from a cell takes every row that is still open for a no, and a
+// duration lacks its slowest recent rows (right censoring). Only the owner knows which rows are
+// open, so the draft asks. The data only supply a proposal.
 
 // openStatuses matches the usual words for an outcome that is not known yet.
 var openStatuses = regexp.MustCompile(`(?i)pending|^(open|new)$|processing|progress|hold|waiting|` +
@@ -24,11 +25,16 @@ var openStatuses = regexp.MustCompile(`(?i)pending|^(open|new)$|processing|progr
 func (c *collection) askAboutOpenRows(all *drafter, out *Draft) {
 	label := out.Schema.LabelColumn()
 	p := c.column(label.Name).all
+	lacksDelay := !c.noDelay && out.Schema.LabelDelay == ""
 	switch {
+	case label.Since != "" && lacksDelay:
+		q := all.delayQuestion(p, label)
+		q.Finding = "the newest rows would count with only the short durations"
+		out.Questions = append(out.Questions, q)
 	case label.Pending != nil:
 	case label.OneOf != nil && !c.nonePending && len(statuses(p, label)) > 2:
 		out.Questions = append(out.Questions, all.pendingQuestion(p, label))
-	case label.Filled && !c.noDelay && out.Schema.LabelDelay == "":
+	case label.Filled && lacksDelay:
 		out.Questions = append(out.Questions, all.delayQuestion(p, label))
 	}
 }
@@ -116,7 +122,7 @@ func (d *drafter) delayQuestion(p *profile, label *schemas.Column) Question {
 	case when == nil || when.clock:
 		q.Hint = "pass --label-delay 0 if all rows are final; otherwise export the date of each row"
 		return q
-	case p.isDates():
+	case p.isDates(), label.Since != "":
 		q.Proposal[0] = DelayCovering(d.offsetsFrom(p, when))
 	default:
 		q.Proposal[0] = DelayCovering([]float64{ageOfShortfall(d.newestFirst(p), label)})

@@ -14,7 +14,7 @@ type DraftFlags struct {
 	Filled     bool     `help:"Predict whether the label's cell has a value, such as a cancellation date." group:"Label and time:"`
 	Since      string   `help:"Predict the time from the date in this column to the date in the label. This column becomes the time column." placeholder:"COLUMN" group:"Label and time:"`
 	Time       string   `help:"The time column, which says when each prediction is made. A replay also accepts a column of numbers, such as years. Default: the earliest date that most rows have." placeholder:"COLUMN" group:"Label and time:"`
-	LabelDelay string   `help:"How long after a row's time its label is final, such as 30d, or 0. Younger rows are stored, but not used for training or evaluation. Required with --filled." placeholder:"DURATION" group:"Label and time:"`
+	LabelDelay string   `help:"How long after a row's time its label is final, such as 30d, or 0. Younger rows are stored, but not used for training or evaluation. Required with --filled and --since." placeholder:"DURATION" group:"Label and time:"`
 	Ignore     []string `help:"Do not use this column as an input. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Keep       []string `help:"Use this column as an input, even if it looks personal, and confirm that it is known at prediction time. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Key        []string `help:"A column that identifies each row, or none. Repeat the flag for a key of several columns. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`

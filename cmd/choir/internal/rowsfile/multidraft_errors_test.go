@@ -51,7 +51,7 @@ func TestAOutlierCellKeepsItsColumn(t *testing.T) {
 		{values: prices, stray: "12..5", kind: "numeric", want: "a number", bad: true},
 		// "no" is also a label value
 		{values: prices, stray: "no", kind: "numeric", want: "a number", bad: true},
-		{values: cycle("1 2 3"), stray: "two", kind: "numeric", want: "a number", missing: true},
+		{values: cycle("1 2 3 2"), stray: "two", kind: "numeric", want: "a number", missing: true},
 		{values: days, stray: "soon", kind: "time", want: "a date", missing: true},
 		{values: days, stray: "31/02/2026", kind: "time", want: "a date", bad: true},
 		{values: cycle("yes no"), stray: "maybe", kind: "boolean", want: "yes or no", missing: true},
@@ -110,7 +110,7 @@ func TestWhatIsNoOutlier(t *testing.T) {
 func TestATypoIsNoClass(t *testing.T) {
 	file := func(label func(int) string) string {
 		return rows("total,back", 200,
-			func(i int) string { return fmt.Sprintf("%d.5,%s", i%9, label(i)) })
+			func(i int) string { return fmt.Sprintf("%d.5,%s", i%11, label(i)) })
 	}
 	for _, c := range []struct {
 		words, typo string

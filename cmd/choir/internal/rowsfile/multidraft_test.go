@@ -266,7 +266,7 @@ func TestOneFileMustFitTheKey(t *testing.T) {
 func TestKeyOfAChain(t *testing.T) {
 	ids := with("order_id", from("%d", 7000))
 	lines := func(second string, value func(int) string) string {
-		return with("order_id,"+second, func(i int) string { return fmt.Sprint(7000+i/3, ",", value(i)) })
+		return with("order_id,"+second, func(i int) string { return fmt.Sprint(7000+i/4, ",", value(i)) })
 	}
 	sales := func(header string, item func(int) string) string {
 		return rows(header+",total,back", 600, func(i int) string {
@@ -293,11 +293,11 @@ func TestKeyOfAChain(t *testing.T) {
 		"absent in one shop": {"", []string{ids, labelled("yes no")}},
 		"repeats in one shop": {"", []string{ids,
 			with("order_id", func(i int) string { return fmt.Sprint(7000 + i/2) })}},
-		"lines of an order": {"line order_id", []string{lines("line", cycle("1 2 3"))}},
+		"lines of an order": {"line order_id", []string{lines("line", cycle("1 2 3 4"))}},
 		"one line each today": {"line_no order_id",
 			[]string{with("order_id,line_no", from("%d,1", 7000))}},
 		"lines that count rows": {"", []string{lines("line", from("%d", 1))}},
-		"items of an order":     {"item order_id", []string{lines("item", cycle("a b c d"))}},
+		"items of an order":     {"item order_id", []string{lines("item", cycle("a b c d e"))}},
 		"customers who came once": {"", []string{with("customer_id,day", func(i int) string {
 			return fmt.Sprintf("c%d,2026-03-0%d", 700+i, 1+i%3)
 		})}},

@@ -49,7 +49,8 @@ func webShop(first int) string {
 			text += fmt.Sprintf("#%d,%s,%s,%s,%s,%s,SKU-%d,%d,%s,%s\n", first+i,
 				onlyIf(k == 0, fmt.Sprintf("c%d@example.com", person)), onlyIf(k == 0, status),
 				onlyIf(k == 0, placedAt(i, 1+i%3)), onlyIf(k == 0, 20+r.IntN(280)), placedAt(i, 0), item,
-				5+item, onlyIf(k == 0 && i%17 == 0, placedAt(i, 30)), onlyIf(k == 0, 5100000000000+32768*int64(i)))
+				5+item, onlyIf(k == 0 && i%17 == 0, placedAt(i, 30)),
+				onlyIf(k == 0, 5100000000000+32768*int64(1000*first+i)))
 		}
 	}
 	return text
@@ -256,7 +257,7 @@ func TestDraftDerivesLabels(t *testing.T) {
 		"a date": {files: append(olist, olist...), label: "delivered_at",
 			refusal: "--label delivered_at --since booked; .*--label delivered_at --filled"},
 		"since": {files: append(olist, olist...), label: "delivered_at",
-			flags: DraftFlags{Since: "booked"},
+			flags: DraftFlags{Since: "booked", LabelDelay: "0"},
 			want: all("delivered_at, kind: numeric, max: 20, required: true, duration: days, since: booked",
 				"booked, kind: time", "the duration is negative in [12] row")},
 		"since a later date": {files: olist, label: "booked", flags: DraftFlags{Since: "promised"},

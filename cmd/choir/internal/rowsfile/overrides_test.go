@@ -44,7 +44,7 @@ func TestEveryGuessHasAnOverride(t *testing.T) {
 		"remarks in the label": {files: one("weight", weights), label: "weight",
 			want: all(`name: weight, kind: numeric`, ` (90|180) +pending`)},
 		"remarks among dates": {files: shipped, label: "shipped",
-			flags: DraftFlags{Since: "placed"},
+			flags: DraftFlags{Since: "placed", LabelDelay: "0"},
 			want:  all(`since: placed, remarks: true`, ` 75 +pending`)},
 		"a device": {files: one("device_id", func(i int) string { return fmt.Sprint(i * 37 % 200 * 1571) }),
 			not: all(`device_id, kind: numeric`)},

@@ -21,7 +21,7 @@ func TestOwnerOfAChain(t *testing.T) {
 		}
 		return recurring("K%d,")(i) + cycle("Leeds York")(i)
 	})
-	input := with("customer_id", cycle("C1 C2 C3"))
+	input := with("customer_id", cycle("C1 C2 C3 C1 C1 C3"))
 	log := rows("customer_id,session_user,item,day", 600, func(i int) string {
 		return fmt.Sprintf("C%d,S%d,p%d,2026-03-%02d", i%30, i%25, i*i%41, 1+i/30)
 	})

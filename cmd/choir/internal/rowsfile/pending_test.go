@@ -42,7 +42,8 @@ func TestDraftListsStatuses(t *testing.T) {
 		"filled": {files: twice("x _ open"), flags: DraftFlags{Filled: true, Pending: open.Pending},
 			want: all(`pending: \[Open\], filled`)},
 		"since": {files: dates, label: "delivered_at", not: all("no row has"),
-			flags: DraftFlags{Since: "booked", Pending: open.Pending}, want: all(`pending.*since: booked`)},
+			flags: DraftFlags{Since: "booked", Pending: open.Pending, LabelDelay: "0"},
+			want:  all(`pending.*since: booked`)},
 		"a value that no row has": {files: twice("paid lost opens"), positive: "lost", flags: open,
 			refusal: `no row has the --pending value "Open"\npass --pending opens `},
 		"a value of later files": {files: twice("paid lost void"), positive: "lost", flags: open,
@@ -92,6 +93,8 @@ func TestDraftAsksAboutOpenRows(t *testing.T) {
 	returned := func(i int) bool { return i%3 == 0 && i+40 < 300 }
 	dates := file(func(i int) string { return onlyIf(returned(i), day(i+40)) })
 	marks := file(func(i int) string { return onlyIf(i%3 == 0 && i < 200, "x") })
+	// A delivery takes up to 20 days, so the newest rows have only the fast ones.
+	arrivals := file(func(i int) string { return onlyIf(i+1+i%20 < 300, day(i+1+i%20)) })
 	statuses := file(func(i int) string {
 		return cmp.Or(onlyIf(i >= 280, "on the way"), cycle("paid lost void")(i))
 	})
@@ -111,6 +114,11 @@ func TestDraftAsksAboutOpenRows(t *testing.T) {
 		"yes and no": {files: file(cycle("yes no no")), want: all("back, kind: boolean")},
 		"dates": {files: dates, flags: DraftFlags{Filled: true, Pending: all("none")},
 			refusal: "probably with --label-delay 40d; .*--label-delay 0"},
+		"a duration": {files: arrivals, flags: DraftFlags{Since: "placed"},
+			refusal: "only the short durations\n.*probably with --label-delay 20d; .*--label-delay 0"},
+		"a duration with its delay": {files: arrivals,
+			flags: DraftFlags{Since: "placed", LabelDelay: "20d"},
+			want:  all("since: placed", "labelDelay: 20d")},
 		"marks that stop":  {files: marks, refusal: `probably with --label-delay 10\dd;`},
 		"marks throughout": {files: file(cycle("x _ _")), refusal: "so pass --label-delay 0"},
 		"no dates":         {files: all(labelled("x _ _")), refusal: "--label-delay 0 if all rows"},

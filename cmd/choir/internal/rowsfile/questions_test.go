@@ -9,7 +9,7 @@ func TestDraftAsksAboutOddLabels(t *testing.T) {
 	early := all(rows("start,end,kg", 300, func(i int) string {
 		return fmt.Sprintf("%s,%s,%d.5", placedAt(i, 2), placedAt(i, 1+i%5), i%17)
 	}))
-	since := DraftFlags{Since: "start"}
+	since := DraftFlags{Since: "start", LabelDelay: "0"}
 	languages := all(labelled("paid lost void"), labelled("da weg leer"))
 	codes := all(rows("kg,back", 2*5000, func(i int) string {
 		return fmt.Sprintf("%d.5,K%d", i%17, i/2)

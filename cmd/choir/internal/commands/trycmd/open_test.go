@@ -45,6 +45,8 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 	try := func(c *Command) (stdout, stderr string) {
 		var out, errs strings.Builder
 		c.Files, c.Label, c.Out, c.Force = []string{"orders.csv"}, "rating", "out", true
+		c.Encoding = "windows-1252"
+		c.Keep = append(c.Keep, "kg")
 		if err := c.Run(t.Context(), &cli.Terminal{Out: &out, Err: &errs}); err != nil {
 			t.Fatal(err)
 		}
@@ -150,6 +152,7 @@ func TestOnlyDatesThatOpenOrdersHaveBecomeInputs(t *testing.T) {
 	}
 	c := &Command{Files: []string{"a.csv", "b.csv"}, Label: "delivered_at"}
 	c.Since = "ordered_at"
+	c.LabelDelay = "0"
 	terminal := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 	shops, err := c.findShops(terminal)
 	if err != nil {
