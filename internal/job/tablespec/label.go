@@ -24,14 +24,18 @@ const (
 	pending = "pending"
 )
 
-// LabelConflict names a status from which a table learns another outcome than a job. It returns ""
-// if there is none. The job's statuses are nil if they are unknown.
+// LabelConflict says how a table learns another outcome than a job. It returns "" if it learns
+// the same. The job's statuses are nil if they are unknown.
 //
 // Tables and jobs may list different statuses, because each shop has seen its own. A status that
 // the table treats as pending is no conflict either, because nothing is learnt from it.
 func LabelConflict(table, job *schemas.Schema, statuses *choirv1.LabelStatuses) string {
 	if table == nil || table.Label != job.Label {
 		return ""
+	}
+	if name := ignoredCancellation(table, job); name != "" {
+		return "the job skips the lines that column " + name + " marks as cancelled, but the table " +
+			"ignores that column"
 	}
 	own := table.LabelColumn()
 	want := &schemas.Column{OneOf: job.LabelColumn().OneOf, NoneOf: statuses.GetNoneOf(),
@@ -46,6 +50,17 @@ func LabelConflict(table, job *schemas.Schema, statuses *choirv1.LabelStatuses) 
 		if known && here != "" && here != pending && there != "" && here != there {
 			return fmt.Sprintf("the table counts %s as %s, but the job counts it as %s",
 				schemas.Quoted(status), here, there)
+		}
+	}
+	return ""
+}
+
+// ignoredCancellation returns a column that the table's files have, and without which its totals
+// count cancelled lines that the job skips. It returns "" if there is none.
+func ignoredCancellation(table, job *schemas.Schema) string {
+	for _, c := range job.Columns {
+		if c.Cancelled && schemas.HasTotals(job) && slices.Contains(table.Ignore, c.Name) {
+			return c.Name
 		}
 	}
 	return ""

@@ -42,3 +42,18 @@ func TestLabelConflict(t *testing.T) {
 		t.Errorf("a job without settings: %s", got)
 	}
 }
+
+func TestATableThatCountsCancelledLinesConflicts(t *testing.T) {
+	quantity := schemas.Column{Name: "quantity", Kind: schemas.Numeric}
+	status := schemas.Column{Name: "status", Kind: schemas.Boolean, Cancelled: true}
+	job := &schemas.Schema{Label: "quantity", Columns: []schemas.Column{quantity, status},
+		History: &schemas.History{Totals: true}}
+	table := &schemas.Schema{Label: "quantity", Columns: []schemas.Column{quantity}}
+	if got := LabelConflict(table, job, nil); got != "" {
+		t.Errorf("exports without the column: %s", got)
+	}
+	table.Ignore = []string{"status"}
+	if got := LabelConflict(table, job, nil); !strings.Contains(got, "column status marks as cancelled") {
+		t.Errorf("an ignored column: %q", got)
+	}
+}
