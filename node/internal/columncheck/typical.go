@@ -29,7 +29,7 @@ func typicalMagnitudes(
 		var u validate.TypicalRange
 		switch whole := momentsOf(c, seen); {
 		case seen.Quantiles != nil:
-			u = medians(seen)
+			u = medians(seen, ownShare(stats, own, i))
 		case noised:
 			u = noisedBounds(c, seen)
 		case own != nil:
@@ -39,6 +39,9 @@ func typicalMagnitudes(
 				rest = whole
 			}
 			u = validate.TypicalRange{Min: whole.lowerBound(c), Max: rest.upperBound(c, seen, mine)}
+			if ownShare(stats, own, i) > 0 {
+				u.Min = rest.lowerBound(c)
+			}
 		default:
 			u = validate.TypicalRange{Min: whole.lowerBound(c), Max: whole.upperBound(c, seen, moments{})}
 		}
@@ -59,13 +62,30 @@ func roundMagnitude(size float64) float64 {
 	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
 }
 
+// majority is the share of the values that decides which unit is typical.
+const majority = .55
+
+// ownShare returns this node's share of the values of a column, if that is large enough to hide
+// another unit from the federation's median. It returns 0 otherwise, and also for a majority.
+func ownShare(stats, own *schemas.Statistics, column int) float64 {
+	if own == nil {
+		return 0
+	}
+	share := float64(own.Seen(column).Values) / float64(stats.Seen(column).Values)
+	if share > 1./3 && share <= majority {
+		return share
+	}
+	return 0
+}
+
 // medians uses a column's quantiles to bound the median magnitude of its values. The bounds are the
-// 45th and 55th percentiles. If half of the rows are in euros and half in cents, this range covers
-// both units, so neither half is reported as unusual.
+// 45th and 55th percentiles of the values that remain without the share `own`. Each bound assumes
+// that the node's values lie beyond it, because only then does the bound matter. If one node in
+// euros and one in cents have half of the rows each, both are therefore unusual.
 //
 // The exact values between two quantiles are unknown. They are taken to be as small as possible for
 // the lower bound, and as large as possible for the upper bound.
-func medians(seen schemas.Seen) validate.TypicalRange {
+func medians(seen schemas.Seen, own float64) validate.TypicalRange {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
 	total := 0.
@@ -95,7 +115,8 @@ func medians(seen schemas.Seen) validate.TypicalRange {
 		}
 		return all[k].size
 	}
-	return validate.TypicalRange{Min: quantile(small, .45), Max: quantile(large, .55)}
+	others := majority * (1 - own)
+	return validate.TypicalRange{Min: quantile(small, 1-others), Max: quantile(large, others)}
 }
 
 // moments holds the count, sum and sum of squares of a column's values. If the column's minimum is

@@ -76,6 +76,7 @@ func TestWhoIsNamed(t *testing.T) {
 		{"two shops in cents", append([]shop{{60, 100}, {60, 100}}, sound...), []int{0, 0, 1, 1}},
 		{"grams", append([]shop{{300, 1000}}, sound...), []int{0, 0}},
 		{"0.1 for 10 %", []shop{{1000, 1}, {400, 1}, {60, .01}}, []int{2, 2}},
+		{"two equal shops, one ten times as costly", []shop{{1000, 1}, {1000, 10}}, nil},
 		{"a costly shop", []shop{{1000, 1}, {400, 1}, {60, 10}}, nil},
 		{"a cheap shop", []shop{{1000, 1}, {400, 1}, {60, .1}}, nil},
 		{"tenfold in size and price", []shop{{3000, 10}, {300, 1}, {300, 3}, {30, 1}}, nil},
@@ -88,6 +89,22 @@ func TestWhoIsNamed(t *testing.T) {
 				got := named(rand.New(rand.NewPCG(3, 3)), c, inputs, tt.shops)
 				if !slices.Equal(got, tt.outlier) {
 					t.Errorf("%s, %s, %s: shops %v, want %v", tt.name, c.Name, inputs, got, tt.outlier)
+				}
+			}
+		}
+	}
+}
+
+// Without a majority, no node can know which unit is right, but the job must not mix both.
+func TestAboutHalfOfTheRowsInCents(t *testing.T) {
+	tier.Long.Require(t)
+	for _, c := range []source{number("narrow", 0, 1e5, uniform(8, 80)),
+		number("skewed", 0, 1e6, logNormal(40, .7)), number("wide", 0, 1e7, logNormal(40, 1))} {
+		for _, inputs := range allInputs {
+			for _, cents := range []int{700, 800, 900, 1000, 1100, 1200, 1300} {
+				shops := []shop{{2000 - cents, 1}, {cents, 100}}
+				if named(rand.New(rand.NewPCG(3, 3)), c, inputs, shops) == nil {
+					t.Errorf("%s, %s, %d rows in cents: no shop is named", c.Name, inputs, cents)
 				}
 			}
 		}
