@@ -163,7 +163,7 @@ make_fixture() {
   at south data schema >grown.json; sed 's/^schema: .*/schema: grown.json/' chain/job.yaml >update.yaml
   operator job update returned update.yaml; operator job continue returned; soon rests 4
   pick "j['name']" operator query --schema grown.json --by paid --sum total --purpose tests | tr -d '"' >was/query
-  operator model push boosted.json --name boosted --schema boosted.yaml --validation public.csv --as-is
+  operator model push boosted.json --name boosted --schema boosted.yaml --validation public.csv $("$choir" model push --help | grep -om1 -e --as-is)
   # Nodes of a masked job report no live metrics, so east stays out.
   for s in north south west; do at $s data import --schema questions.yaml questions/$s.csv; done
   train topic ''; train masked 'privacy: {updates: masked}'

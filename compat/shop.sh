@@ -152,7 +152,7 @@ make_fixture() {
   train recalled 'rounds: 2\nstudent_rows: 300'
   "$choir" model pull coded --variant float32
   "$choir" model export coded-v1-float32.safetensors --to coded.onnx
-  "$choir" model push coded.onnx --name imported --schema orders.yaml --validation orders0.csv --as-is
+  "$choir" model push coded.onnx --name imported --schema orders.yaml --validation orders0.csv $("$choir" model push --help | grep -om1 -e --as-is)
   served recalled
   "$choir" model recall recalled --version 1 --reason tests --yes --context officer
   "$choir" privacy erase --owner c9 --nodes n2 --reason tests --context officer
