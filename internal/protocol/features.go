@@ -235,4 +235,6 @@ const (
 	JobKeys Feature = V7
 	// SurplusFromFloor stops keep_releases from keeping releases for nodes below the floor.
 	SurplusFromFloor Feature = V7
+	// CellRules adds the schema keys percent and foldIds.
+	CellRules Feature = V7
 )

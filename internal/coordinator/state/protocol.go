@@ -394,8 +394,16 @@ func algorithmNeeds(settings []byte) uint32 {
 }
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each key
-// that needs a version above protocol.Floor, with Feature.NeededIf. None does yet.
-func SchemaNeeds([]byte) uint32 { return protocol.Oldest }
+// that needs a version above protocol.Floor, with Feature.NeededIf.
+func SchemaNeeds(schema []byte) uint32 {
+	return protocol.CellRules.NeededIf(setsKey(schema, "percent") || setsKey(schema, "foldIds"))
+}
+
+// setsKey reports whether a canonically encoded schema sets a boolean key. A name or a category
+// cannot match, because JSON escapes its quotes.
+func setsKey(schema []byte, key string) bool {
+	return bytes.Contains(schema, []byte(`"`+key+`":true`))
+}
 
 func fieldsNeed(m protoreflect.Message) uint32 {
 	needed := uint32(protocol.Oldest)

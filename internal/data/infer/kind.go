@@ -166,6 +166,7 @@ func (p *profile) inferFromNumbers(rows int) {
 func (p *profile) asNumeric() {
 	p.column.Kind, p.column.LongTail = schemas.Numeric, p.longTail()
 	p.column.Min, p.column.Max = schemas.PaddedRange(p.low, p.high)
+	p.column.Percent = p.probe.HasPercentages()
 }
 
 // isSerial reports whether an integer column only numbers the rows, possibly out of order.

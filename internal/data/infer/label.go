@@ -262,6 +262,7 @@ func (p *profile) asLabel(rows int, positive, items bool) error {
 	case p.fits(schemas.Numeric) && !classes:
 		p.column.Kind = schemas.Numeric
 		p.column.Min, p.column.Max = schemas.PaddedRange(p.low, p.high)
+		p.column.Percent = p.probe.HasPercentages()
 	default:
 		return p.listClasses(rows, items)
 	}

@@ -142,7 +142,8 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 		p.bytesLeft = min(maxItemBytes, itemShares*maxWordBytesTotal/among)
 	}
 	for _, c := range []schemas.Column{
-		{Kind: schemas.Boolean}, {Kind: schemas.Numeric, Min: -maxNumber, Max: maxNumber},
+		{Kind: schemas.Boolean},
+		{Kind: schemas.Numeric, Min: -maxNumber, Max: maxNumber, Percent: true},
 		{Kind: schemas.Time},
 		{Kind: schemas.Sequence, Length: 1, Max: schemas.MaxID},
 	} {
@@ -273,7 +274,9 @@ func (p *profile) try(t *candidate, text string) {
 		t.rejected = hasLeadingZero(text) && p.kind != schemas.Numeric
 		p.bare = p.bare && parse.IsPlainNumber(text)
 		p.number(into[0])
-		p.checks.Amount(*p.line, text)
+		if !schemas.IsPercentage(text) {
+			p.checks.Amount(*p.line, text)
+		}
 		p.checks.Number(*p.line, into[0])
 	case c.Kind == schemas.Time:
 		var x float64

@@ -65,7 +65,7 @@ func TestShopFormatsAreDraftedAndRead(t *testing.T) {
 		first float64
 	}{
 		"$%d.39": {schemas.Numeric, 4.39}, "¥%d.00": {schemas.Numeric, 4},
-		"%d%%":            {schemas.Numeric, 4},
+		"%d%%":            {schemas.Numeric, .04},
 		"2020/3/%d 16:30": {schemas.Time, day(3, 4, 16, 30)},
 		"2020年3月%d日":      {schemas.Time, day(3, 4, 0, 0)},
 		"%d:30 PM":        {schemas.Time, 16.5 * 3600},

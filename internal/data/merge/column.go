@@ -125,9 +125,12 @@ func rule(c *schemas.Column) string {
 }
 
 // generalise converts a category column to the kind of another column that can hold its values. A
-// small file often shows a few categories where a larger one shows numbers, ids or texts.
+// small file often shows a few categories where a larger one shows numbers, ids or texts. It also
+// converts a column of fractions to one that reads percentages.
 func generalise(c *schemas.Column, to schemas.Column) bool {
 	switch {
+	case to.Percent && c.Kind == schemas.Numeric && c.Duration == "" && c.Max <= schemas.MaxFraction:
+		to.Min, to.Max = c.Min, c.Max
 	case c.Kind != schemas.Category || c.Part != "":
 		return false
 	case to.Kind == schemas.Numeric && to.Duration == "":

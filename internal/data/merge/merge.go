@@ -70,6 +70,8 @@ func describe(c *schemas.Column) string {
 		return "a duration in " + c.Duration
 	case c.Part != "":
 		return "the " + c.Part + " of " + c.Of
+	case c.Percent:
+		return "a number that reads 50% as 0.5"
 	case c.Kind == schemas.Numeric:
 		return "a number"
 	}

@@ -147,6 +147,9 @@ type Column struct {
 	Since string `json:"since,omitempty"`
 	// Remarks makes a numeric or time column read words such as "not weighed" as missing values.
 	Remarks bool `json:"remarks,omitempty"`
+	// Percent makes a numeric column read 50% as 0.5. Without it, 50% is 50, which is what the tables
+	// and models of version 6 hold.
+	Percent bool `json:"percent,omitempty"`
 	// Group marks the column that identifies rows that belong together, such as an order's lines.
 	// They share their split. The column is not a feature.
 	Group bool `json:"group,omitempty"`
@@ -427,6 +430,7 @@ func (c *Column) checkFields() error {
 		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
 		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
 		{c.Remarks, "remarks", []Kind{Numeric, Time}},
+		{c.Percent, "percent", []Kind{Numeric}},
 		{c.Entity, "entity", []Kind{Key}},
 		{c.FromHistory, "fromHistory", []Kind{Numeric}},
 		{c.Quantity, "quantity", []Kind{Numeric}},
@@ -738,8 +742,12 @@ func (c *Column) parse(text string) (float64, error) {
 		var x float64
 		err := ParseNumber(text, &x)
 		if err != nil && c.Kind == Numeric {
-			number, _ := CutUnit(text)
-			err = ParseNumber(number, &x)
+			number, unit := CutUnit(text)
+			if err = ParseNumber(Scaled(c, number, unit), &x); err == nil && unit == PercentSign {
+				if err := CheckPercentage(c, text, x); err != nil {
+					return 0, err
+				}
+			}
 		}
 		switch {
 		case err != nil && c.Kind == ID:

@@ -52,6 +52,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 		ch.columns[k].ID(*ch.Line, strings.TrimSpace(text))
 	case c.Kind != schemas.Numeric, c.Quantity, ch.events, math.IsNaN(x):
 	case c.Duration != "", c.Since != "": // durations are converted to the column's unit
+	case c.Percent && schemas.IsPercentage(text): // 50% is the plain number 0.5
 	case ch.asIs:
 		ch.columns[k].Amount(*ch.Line, text)
 	default:

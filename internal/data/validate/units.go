@@ -28,7 +28,8 @@ type units struct {
 }
 
 const (
-	percent = "%"
+	// A percentage has a unit only in a column that reads 10% as 10; see schemas.Column.Percent.
+	percent = schemas.PercentSign
 	// `fraction` is a placeholder unit for plain numbers up to 1, such as 0.1. It is recorded in
 	// Note.Units if the column has also contained percentages, such as 10%.
 	fraction = "1"
@@ -199,8 +200,8 @@ func unitWarning(name, others, typical string) *Warning {
 		Message: fmt.Sprintf("this value is %s, but %s are %s", inUnit(name), others,
 			inUnit(typical))}
 	if name == fraction || typical == fraction {
-		w.Hint = "10% is read as 10, not as 0.1; write all values in the same format, either as " +
-			"percentages or as fractions"
+		w.Hint = "10% is read as 10, because the column lacks percent: true; write all values either " +
+			"as percentages or as fractions"
 	}
 	return w
 }

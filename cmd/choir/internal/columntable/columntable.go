@@ -166,6 +166,7 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	add(own.Search, "its words stay on the node")
 	add(own.Open && has[Input], "other values count as missing")
 	add(own.Remarks, "remarks are missing values")
+	add(own.Percent, "50% is 0.5")
 	add(own.Inherit, "inherited")
 	c.Detail = strings.Join(details, ", ")
 }

@@ -170,7 +170,7 @@ func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) e
 		return err
 	}
 	reads := func(form string) bool {
-		number, err := (&numberParser{form: form}).amount(text)
+		number, err := (&numberParser{form: form}).amount(c, text)
 		return err == nil && schemas.ParseNumber(number, new(float64)) == nil
 	}
 	// If the text parses in the current number format, it was rejected because of its range or its
@@ -207,7 +207,7 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 		f.lastGuest = true
 		return "", nil
 	case c.Kind == schemas.Numeric && !IsPlainNumber(text):
-		return f.numbers[k].amount(text)
+		return f.numbers[k].amount(c, text)
 	case c.Kind == schemas.Numeric, c.Kind == schemas.ID && !schemas.Named(c):
 		if f.pointsMayGroup || f.numbers[k].form != "" || !IsPlainNumber(text) {
 			return f.numbers[k].plain(text)

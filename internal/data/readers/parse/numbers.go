@@ -19,6 +19,7 @@ type numberParser struct {
 	threeDigits int
 	example     string // the first ambiguous number in the column, such as 1.249
 	unit        string // the first currency or per cent sign in the column
+	percent     bool   // true if any number had a per cent sign
 }
 
 // tens lists the powers of ten up to 1e15. A float64 represents each of them exactly.
@@ -66,9 +67,9 @@ func IsPlainNumber(text string) bool {
 	return points <= 1
 }
 
-// amount removes any currency or per cent sign from a number, and converts the number to Go syntax.
-// It returns an error if the number is ambiguous.
-func (n *numberParser) amount(text string) (string, error) {
+// amount converts a number with an optional currency or per cent sign to Go syntax, in the scale of
+// column c. It returns an error if the number is ambiguous.
+func (n *numberParser) amount(c *schemas.Column, text string) (string, error) {
 	number, unit := schemas.CutUnit(text)
 	if unit == "" {
 		return n.plain(text)
@@ -79,7 +80,9 @@ func (n *numberParser) amount(text string) (string, error) {
 	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
 		return n.grouped(number)
 	}
-	return n.plain(number)
+	n.percent = n.percent || unit == schemas.PercentSign
+	number, err := n.plain(number)
+	return schemas.Scaled(c, number, unit), err
 }
 
 // plain converts a number without a currency or per cent sign to Go syntax. It returns an error if

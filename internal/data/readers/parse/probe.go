@@ -45,9 +45,18 @@ func (p *Probe) AddMissing(words []string) { p.fields.missing = append(p.fields.
 // Unit returns the currency or per cent sign of the first amount that has one.
 func (p *Probe) Unit() string { return p.fields.numbers[0].unit }
 
-// Number removes the unit from an amount, and returns the number in Go's syntax. For example,
-// "$1,249" becomes "1249".
-func (p *Probe) Number(text string) (string, error) { return p.fields.numbers[0].amount(text) }
+// HasPercentages reports whether any number has had a per cent sign.
+func (p *Probe) HasPercentages() bool { return p.fields.numbers[0].percent }
+
+// Number removes the currency from an amount, and writes the number in Go's syntax. For example,
+// "$1,249" becomes "1249", and "2,5 %" becomes "2.5%".
+func (p *Probe) Number(text string) (string, error) {
+	number, err := p.fields.numbers[0].amount(&schemas.Column{}, text)
+	if schemas.IsPercentage(text) {
+		number += schemas.PercentSign
+	}
+	return number, err
+}
 
 // LearnDateOrder infers the order of day and month from text, if the order is still unknown and the
 // date is unambiguous.

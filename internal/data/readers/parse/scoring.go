@@ -151,24 +151,19 @@ func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) e
 	return schemas.FromInput(s, k, v, into, unseen)
 }
 
-// maxFraction is the largest Column.Max for which a column is assumed to hold fractions between 0
-// and 1. Schema inference never gives a column of fractions a larger Column.Max.
-const maxFraction = 2
-
-// checkPercent rejects a percentage in a column of fractions, and a fraction in a column of
-// percentages. In batch prediction such a value invalidates only its row, whereas an import would
-// reject the whole file. `text` is the field and x is its parsed value. sc may be nil.
+// checkPercent guards a column that reads 50% as 50 against a mix of percentages and fractions. In
+// batch prediction such a value invalidates only its row, whereas an import would reject the whole
+// file. `text` is the field and x is its parsed value. sc may be nil.
 func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x float64) error {
-	if sc == nil || c.Kind != schemas.Numeric || text == "" {
+	if sc == nil || c.Kind != schemas.Numeric || c.Percent || text == "" {
 		return nil
 	}
-	switch marked := strings.HasSuffix(strings.TrimSpace(text), "%"); {
-	case marked && !sc.percent[k] && c.Max <= maxFraction && x >= c.Max:
-		return fmt.Errorf("%s is a percentage, but the model expects values up to %v; use fractions "+
-			"instead (write 10%% as 0.1)",
-			schemas.Quoted(text), c.Max)
+	switch marked := schemas.IsPercentage(text); {
+	case marked && !sc.percent[k]:
+		err := schemas.CheckPercentage(c, text, x)
+		sc.percent[k] = err == nil
+		return err
 	case marked:
-		sc.percent[k] = true
 	case sc.percent[k] && x > 0 && x <= 1:
 		return fmt.Errorf("%s has no %% sign, unlike earlier values in the column; use percentages "+
 			"throughout (write 0.1 as 10%%)",
