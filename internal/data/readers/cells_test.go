@@ -1,12 +1,15 @@
 package readers_test
 
 import (
+	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
 	"choir.example/internal/data/datatest"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 )
 
 // cellSchema returns a schema with the given columns, followed by the label y.
@@ -51,5 +54,13 @@ func TestSchemasWithoutPercentKeepTheirScale(t *testing.T) {
 	s.Columns[0].Max = 1
 	if x, err := requested(s, "50%"); err == nil {
 		t.Errorf("a column of fractions reads 50%% as %v", x)
+	}
+}
+
+func TestASecondSheetIsNoUnknownFileType(t *testing.T) {
+	s := cellSchema(t, "", `{"name":"x","kind":"boolean"}`)
+	_, err := datatest.RowsOf(bytes.NewReader(sample(t, "sheets.xlsx")), s, readers.CSV{})
+	if err == nil || errors.Is(err, validate.ErrOtherFile) {
+		t.Errorf("got %v", err)
 	}
 }

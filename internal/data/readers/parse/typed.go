@@ -278,7 +278,11 @@ func (r *typedRows) read(row *typedRow) error {
 }
 
 func (r *typedRows) wrapError(err error) error {
-	return usererr.WithKind(fmt.Errorf("%s: %w", r.name, err), validate.ErrOtherFile)
+	err = fmt.Errorf("%s: %w", r.name, err)
+	if errors.Is(err, grid.ErrSheet) {
+		return err
+	}
+	return usererr.WithKind(err, validate.ErrOtherFile)
 }
 
 // Declared returns a field's column metadata in a Parquet file, or the zero value for other

@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/readers/grid"
+	"choir.example/internal/usererr"
 )
 
 // Is reports whether a file that starts with head is a zip archive, and so may be a workbook.
@@ -206,7 +207,7 @@ func (r *Reader) choose(name string) (sheet, error) {
 				return s, nil
 			}
 		}
-		return sheet{}, fmt.Errorf("the workbook has no sheet %.40q; set --sheet to one of %s", name,
+		return sheet{}, sheetError("the workbook has no sheet %.40q; set --sheet to one of %s", name,
 			names(r.sheets))
 	}
 	visible := slices.DeleteFunc(slices.Clone(r.sheets), func(s sheet) bool { return s.hidden })
@@ -214,7 +215,7 @@ func (r *Reader) choose(name string) (sheet, error) {
 		return visible[0], nil
 	}
 	if len(visible) > maxTried {
-		return sheet{}, fmt.Errorf("the workbook has %d sheets; choose one with --sheet", len(visible))
+		return sheet{}, sheetError("the workbook has %d sheets; choose one with --sheet", len(visible))
 	}
 	var filled []sheet
 	for _, s := range visible {
@@ -230,8 +231,12 @@ func (r *Reader) choose(name string) (sheet, error) {
 	case 1:
 		return filled[0], nil
 	}
-	return sheet{}, fmt.Errorf("the workbook has %d sheets with data; set --sheet to one of %s",
+	return sheet{}, sheetError("the workbook has %d sheets with data; set --sheet to one of %s",
 		len(filled), names(filled))
+}
+
+func sheetError(format string, args ...any) error {
+	return usererr.WithKind(fmt.Errorf(format, args...), grid.ErrSheet)
 }
 
 func (r *Reader) hasValues(s sheet) (bool, error) {
