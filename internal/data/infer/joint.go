@@ -384,6 +384,7 @@ func (c *collection) checkAll(out *Draft) error {
 	}
 	// With only one file, `out` already holds the skipped rows and warnings.
 	if len(c.files) > 1 {
+		all.Notes = out.Skipped.Notes
 		out.Skipped = all
 	}
 	if unlabelled != nil && out.Schema.LabelDelay == "" {

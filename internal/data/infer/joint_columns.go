@@ -220,6 +220,7 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 		all.zone, all.unusable = cmp.Or(all.zone, p.zone), cmp.Or(all.unusable, p.unusable)
 		all.numbers, all.lists = all.numbers || p.numbers, all.lists || p.lists
 		all.rounded = all.rounded || p.rounded
+		all.errorCells.Merge(p.errorCells)
 		if p.fits(schemas.Numeric) {
 			all.unit = cmp.Or(all.unit, p.probe.Unit())
 		}

@@ -27,6 +27,7 @@ type profile struct {
 	sampler      *sampler
 	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
+	errorCells   parse.ErrorCells
 	orders       dateOrders
 	durations    durationRange
 	candidates   []candidate // the column kinds that the values might have
@@ -165,6 +166,10 @@ func (p *profile) observe(text string) error {
 	text = schemas.Composed(text)
 	if schemas.Lists(p.pending, text) {
 		p.pendingRows[strings.Clone(text)]++
+		return nil
+	}
+	if schemas.IsErrorCell(text) {
+		p.errorCells.Add(text)
 		return nil
 	}
 	if p.hidesRemarks && schemas.IsRemark(text) {

@@ -16,6 +16,9 @@ func (d *drafter) validateFile(out *Draft) error {
 	for _, p := range d.columns {
 		found := validate.AppendDistinct(p.warnings, r.CheckColumn(p.name, &p.checks, d.how.AsIs))
 		k := schemas.ColumnIndex(out.Schema, p.name)
+		if k >= 0 {
+			out.Skipped.Notes = append(out.Skipped.Notes, p.errorCells.Notes(p.name)...)
+		}
 		for _, one := range found {
 			one.Column = p.name
 			// The user allows invalid rows to be skipped. An import would skip the rows that have

@@ -16,7 +16,29 @@ func IsMissingWord(text string) bool {
 	case "NA", "N/A", "#N/A", "NULL", `\N`, "NAN", "NONE", "NIL":
 		return true
 	}
+	return IsErrorCell(text)
+}
+
+// IsErrorCell reports whether a trimmed cell is the error value of a spreadsheet's formula. A
+// workbook stores these in English, but a CSV export has the language of the program.
+func IsErrorCell(text string) bool {
+	if text == "" || text[0] != '#' {
+		return false
+	}
+	switch text {
+	case "#N/A", "#DIV/0!", "#VALUE!", "#REF!", "#NAME?", "#NUM!", "#NULL!", "#SPILL!", "#CALC!",
+		"#FIELD!", "#BLOCKED!", "#CONNECT!", "#BUSY!", "#UNKNOWN!", "#GETTING_DATA", "#ERROR!",
+		"#NV", "#WERT!", "#BEZUG!", "#ZAHL!", "#VALEUR!", "#NOM?", "#NOMBRE!",
+		"#N/D", "#¡DIV/0!", "#¡VALOR!", "#¡REF!", "#¡NUM!", "#¿NOMBRE?":
+		return true
+	}
 	return false
+}
+
+// IsMissingError reports whether column c reads a trimmed cell as missing because it is an error
+// value. Such a cell is an ordinary value in a key, and in a column that lists it.
+func IsMissingError(c *Column, text string) bool {
+	return IsErrorCell(text) && !c.Key && !slices.Contains(c.Categories, text) && !Declares(c, text)
 }
 
 // NamesNobody reports whether a trimmed cell of an owner column has a marker such as NA instead of

@@ -702,6 +702,9 @@ func (c *Column) read(text string, into []float64) (err error) {
 		return errImage
 	}
 	text = Composed(strings.TrimSpace(text))
+	if IsMissingError(c, text) {
+		text = ""
+	}
 	switch {
 	case c.Kind == Key:
 		return c.readKey(text, into)

@@ -30,6 +30,7 @@ type fieldParser struct {
 	// openCounts holds two counts for each open category column: the number of values read, and how
 	// many of them are not listed as categories.
 	openCounts [][2]int
+	errorCells []ErrorCells // per column
 	times      timeParser
 	// `growth` collects the new values that the file adds to the schema. It normally comes from
 	// Config.Growth. If that is nil and the schema can grow, the parser creates its own Growth, but
@@ -58,6 +59,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 		f.growth = growth.New(s)
 	}
 	f.openCounts = make([][2]int, len(s.Columns))
+	f.errorCells = make([]ErrorCells, len(s.Columns))
 	f.times.chooseZones(config, s, "")
 	f.times.order, f.times.given = config.Dates, config.Dates != ""
 	for i := range f.numbers {
@@ -79,6 +81,12 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) ||
 		c.Search && schemas.IsMissingWord(text) {
 		text = ""
+	}
+	if schemas.IsMissingError(c, text) {
+		f.errorCells[k].Add(text)
+		if !c.Owner { // normalize must see that the row is a guest's
+			text = ""
+		}
 	}
 	if f.config.Texts != nil {
 		(*f.config.Texts)[k] = schemas.Composed(text)

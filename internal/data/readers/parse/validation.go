@@ -34,6 +34,9 @@ func (f *rowReader) validateFile() (err error) {
 	for _, text := range f.fields.warnings(f.schema) {
 		all = append(all, validate.Warning{Kind: validate.Notation, Message: text})
 	}
+	for k, cells := range f.fields.errorCells {
+		f.skipped.Notes = append(f.skipped.Notes, cells.Notes(f.schema.Columns[k].Name)...)
+	}
 	if f.table != nil {
 		r.Totals = f.table.totals.Found()
 	}

@@ -112,6 +112,7 @@ func (r *Reader) cellOf(text, kind, style string) (_ grid.Cell, err error) {
 		}
 		return format.cell(strings.TrimSpace(text), r.from1904), nil
 	}
-	// All other cells are returned as text, including ISO 8601 dates and error values such as #N/A.
+	// All other cells are returned as text, including ISO 8601 dates. The parser treats error values
+	// such as #N/A as missing, as it does in a CSV export.
 	return grid.Cell{Text: text}, err
 }
