@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"choir.example/internal/data/datatest"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -38,5 +40,38 @@ func TestErrorCellsAreMissingAndCounted(t *testing.T) {
 	if err != nil || first != "[NaN NaN]" || !slices.Equal(skipped.Notes, want) ||
 		!slices.Equal(d.Skipped.Notes, want) {
 		t.Errorf("got %s, notes %q and %q, %v", first, skipped.Notes, d.Skipped.Notes, err)
+	}
+}
+
+func TestNumberFormatsArePerColumn(t *testing.T) {
+	text := datatest.MakeCSV("weight,price,bought", 200, func(i int, r *rand.Rand) []any {
+		return []any{fmt.Sprintf("%d.5", 2+i%30), fmt.Sprintf(`"%d,90 €"`, 3+i%40), r.IntN(2) == 0}
+	})
+	d := datatest.DraftFor(t, text, infer.DraftOptions{Label: "bought"})
+	for _, how := range []readers.CSV{d.How, {Numbers: "1249,5"}, {Numbers: "1249.5"},
+		{Earlier: &dialects.Dialect{}},
+		{Earlier: &dialects.Dialect{Separator: ",", Numbers: "1.249,5"}}} {
+		rows, err := datatest.RowsOf(strings.NewReader(text), d.Schema, how)
+		if err != nil || rows[0][0] != 2.5 || rows[0][1] != 3.9 {
+			t.Errorf("%+v: %v", how, err)
+		}
+	}
+}
+
+func TestUnreadableNumbersStopOnlyADraftThatNeedsThem(t *testing.T) {
+	for _, prices := range [][]string{{`"1,249"`, `"2,500"`}, {"$5", "6 €"}} {
+		text := datatest.MakeCSV("day,item,quantity,price", 600, func(i int, r *rand.Rand) []any {
+			day := time.Date(2026, 1, 1+i/6, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
+			return []any{day, []string{"rye", "tart"}[i%2], 1 + r.IntN(20), prices[r.IntN(2)]}
+		})
+		text = strings.NewReplacer(",", "\t", "1,249", "1,249", "2,500", "2,500").Replace(text)
+		for _, keep := range [][]string{nil, {"price"}} {
+			_, err := infer.FromOneFile("", infer.File{Name: "f", Reader: strings.NewReader(text)},
+				infer.JointOptions{DraftOptions: infer.DraftOptions{Label: "quantity"},
+					Choices: infer.Choices{History: []string{"item"}, Horizon: "7d", Keep: keep}})
+			if (err != nil) != (keep != nil) {
+				t.Errorf("prices %v, --keep %v: %v", prices, keep, err)
+			}
+		}
 	}
 }

@@ -288,7 +288,8 @@ func (d *drafter) inferEachKind() error {
 			p.namesNodes, p.ignored = true, "the column only assigns rows to nodes"
 			continue
 		}
-		if err := p.checkAmbiguous(); err != nil && p.needsFormat() {
+		leftOut := d.leaveOutUnreadable(p)
+		if err := p.checkAmbiguous(); err != nil && !leftOut && p.needsFormat() {
 			if errors.Is(err, validate.ErrDecimalComma) {
 				err = fmt.Errorf("%w, unless you pass %s", err, dialects.FlagText("ignore", p.name))
 			}
@@ -455,6 +456,9 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			p.probe.LearnDateOrder(strings.TrimSpace(row[i]))
 		}
 	})
+	for i, form := range t.ColumnForms() {
+		columns[i].probe.UseOwnForm(form)
+	}
 	// Skip unnamed columns.
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(p *profile) bool { return p.name == "" })

@@ -75,6 +75,11 @@ func (f *tableReader) sniff() {
 		fields.decimals.unconfirmed = false
 		f.applyFormToTexts(t.typed)
 	}
+	for i, form := range t.ColumnForms() {
+		if k := f.columns[i]; k >= 0 {
+			fields.numbers[k].useOwnForm(form)
+		}
+	}
 	for i, k := range f.columns {
 		if k >= 0 && f.schema.Columns[k].Kind == schemas.Time {
 			fields.times.chooseZones(fields.config, f.schema, t.Declared(i).Zone)

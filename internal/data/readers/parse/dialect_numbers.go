@@ -151,8 +151,11 @@ func (f *fieldParser) setNumberForm(form string) {
 		form = ""
 	}
 	f.config.Numbers = form
+	f.fileForm = form
 	for i := range f.numbers {
-		f.numbers[i].form = form
+		if !f.numbers[i].own {
+			f.numbers[i].form = form
+		}
 	}
 }
 

@@ -22,6 +22,7 @@ type fieldParser struct {
 	pointsMayGroup bool // true if a point may be a thousands separator
 	noHints        bool // true if the caller discards errors
 	missing        []string
+	fileForm       string               // the number format of the columns that have none of their own
 	numbers        []numberParser       // one parser per column
 	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
 	// floatIDs holds, for each column of hashed ids, the first id that was written as a float, such
@@ -62,6 +63,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	f.errorCells = make([]ErrorCells, len(s.Columns))
 	f.times.chooseZones(config, s, "")
 	f.times.order, f.times.given = config.Dates, config.Dates != ""
+	f.fileForm = form
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}
@@ -101,12 +103,12 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 			return nil
 		}
 	}
-	if c.Kind == schemas.Numeric && f.decimals.unconfirmed {
+	if c.Kind == schemas.Numeric && f.decimals.unconfirmed && !f.numbers[k].own {
 		f.confirmNumbers(text)
 	}
 	written := text
 	if text, err = f.normalize(s, k, text); err != nil {
-		return f.addNumberHint(c, written, err)
+		return f.addNumberHint(c, k, written, err)
 	}
 	// Warn about an id such as 77.0, but do not normalise it to 77. Ids in this column are stored
 	// as hashes, and earlier imports may have hashed "77.0". Normalising would give the same
@@ -139,7 +141,7 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	case err != nil && !utf8.ValidString(text):
 		return fmt.Errorf("%w; %w", err, validate.ErrEncoding)
 	case err != nil:
-		return f.addNumberHint(c, written, err)
+		return f.addNumberHint(c, k, written, err)
 	}
 	return nil
 }
@@ -171,7 +173,7 @@ func (f *fieldParser) rejectGrowth(
 
 // addNumberHint adds a hint to the error for a rejected number. The hint names a command-line flag
 // that would make the text valid. Errors that already suggest a flag are returned unchanged.
-func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) error {
+func (f *fieldParser) addNumberHint(c *schemas.Column, k int, text string, err error) error {
 	if f.noHints || c.Kind != schemas.Numeric && (c.Kind != schemas.ID || schemas.Named(c)) ||
 		text == "" || errors.Is(err, validate.ErrThousands) ||
 		f.config.Numbers == "" && errors.Is(err, validate.ErrDecimalComma) {
@@ -183,7 +185,7 @@ func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) e
 	}
 	// If the text parses in the current number format, it was rejected because of its range or its
 	// unit. Do not suggest another format, which would not help.
-	if reads(f.numbers[0].form) {
+	if reads(f.numbers[k].form) {
 		return err
 	}
 	forms := slices.DeleteFunc(slices.Clone(dialects.NumberForms),

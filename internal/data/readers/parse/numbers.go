@@ -13,6 +13,7 @@ import (
 // numberParser reads the numbers of one column of a file.
 type numberParser struct {
 	form string // the number format, such as dialects.NumbersComma; empty if unknown
+	own  bool   // true if the column's format differs from the file's
 	seen int    // count of numbers with a decimal separator
 	// threeDigits counts the numbers whose decimal separator could also be a thousands separator,
 	// as in 1.249.

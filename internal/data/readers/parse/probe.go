@@ -58,6 +58,9 @@ func (p *Probe) Number(text string) (string, error) {
 	return number, err
 }
 
+// UseOwnForm gives the column its format from Table.ColumnForms.
+func (p *Probe) UseOwnForm(form string) { p.fields.numbers[0].useOwnForm(form) }
+
 // LearnDateOrder infers the order of day and month from text, if the order is still unknown and the
 // date is unambiguous.
 func (p *Probe) LearnDateOrder(text string) { p.fields.times.learn(text) }

@@ -103,7 +103,7 @@ func (r *identifierReader) canonical(k int, cell any) string {
 	if slices.Contains(r.fields.missing, text) || len(text) > maxIdentifierBytes {
 		return ""
 	}
-	r.fields.numbers[k].form = r.inputs.numbers[0].form
+	r.fields.numbers[k].form = r.inputs.fileForm
 	switch x := cell.(type) {
 	case []any, map[string]any:
 		return ""
