@@ -14,6 +14,7 @@ func TestCellRulesNeedVersion7(t *testing.T) {
 	}{
 		{schemas.Schema{Columns: []schemas.Column{{Name: "percent"}}}, false},
 		{schemas.Schema{Columns: []schemas.Column{{Percent: true}}}, true},
+		{schemas.Schema{FoldIDs: true}, true},
 	} {
 		if got := SchemaNeeds(c.schema.Encode()); got != protocol.CellRules.NeededIf(c.needs) {
 			t.Errorf("%s needs version %d", c.schema.Encode(), got)

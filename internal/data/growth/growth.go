@@ -303,7 +303,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		err := schemas.FromText(c, text, into[:])
 		return into[0], withoutPlaceholders(c, text, err)
 	}
-	for _, normalise := range [...]func(string) string{schemas.Composed, schemas.WithoutPoint} {
+	for _, normalise := range [...]func(string) string{schemas.Composed, schemas.FoldedID} {
 		if plain := normalise(text); !known && plain != text {
 			text = plain
 			x, known = g.lookUp(k, text)

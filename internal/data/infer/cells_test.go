@@ -75,3 +75,13 @@ func TestUnreadableNumbersStopOnlyADraftThatNeedsThem(t *testing.T) {
 		}
 	}
 }
+
+func TestSpacesDoNotSplitAClass(t *testing.T) {
+	text := datatest.MakeCSV("price,drink", 200, func(i int, r *rand.Rand) []any {
+		return []any{r.Float64(), []string{"oat milk", "oat\u00a0 milk", "tea", "mocha"}[i%4]}
+	})
+	d := datatest.DraftFor(t, text, infer.DraftOptions{Label: "drink"})
+	if got := d.Schema.LabelColumn().Categories; len(got) != 3 {
+		t.Errorf("got %q", got)
+	}
+}

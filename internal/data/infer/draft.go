@@ -211,8 +211,8 @@ func (d *drafter) draft() (*Draft, error) {
 	}
 	d.warnOfFewGroups()
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
-		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{},
-		Warnings: d.warnings}
+		Grow: true, FoldIDs: true}, Rows: d.rows, Skipped: d.skipped, How: d.how,
+		Notes: map[string]string{}, Warnings: d.warnings}
 	for _, p := range d.columns {
 		if p != label && d.options.Label == "" && label.event == 0 && p.canBeLabel(d.rows) {
 			out.Labels = append(out.Labels, p.name)

@@ -262,11 +262,6 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 		if column.Entity {
 			d.withdrawLeakWarning(column.Name)
 		}
-		if column.Owner && slices.ContainsFunc(h.By, func(entity string) bool {
-			return slices.Contains(schemas.EntityColumns(d.Schema, entity), column.Name)
-		}) {
-			c.warnOfDecimalIDs(d, c.column(column.Name))
-		}
 	}
 	return nil
 }

@@ -60,12 +60,3 @@ func (c *collection) putSeriesFirst(d *Draft, entity string) {
 	d.Warnings = append(d.Warnings, fmt.Sprintf("trees forecast relative to the level of the first "+
 		"entity, %s, but %s identifies a series; pass --history %q", by[0], entity, all))
 }
-
-// warnOfDecimalIDs warns if the ids of an owner column with a history are written like 77.0.
-func (c *collection) warnOfDecimalIDs(d *Draft, owner *sharedColumn) {
-	// For several files, checkAll has warned already.
-	if len(c.files) == 1 && slices.ContainsFunc(c.cells(owner), schemas.WrittenAsFloat) {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s: ids have a decimal point, as in 77.0, "+
-			"so a request with 77 finds no history; export ids as integers or text", owner.name))
-	}
-}

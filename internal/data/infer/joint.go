@@ -184,7 +184,10 @@ func (c *collection) draft() (*Draft, error) {
 		c.setSaleNumber(all, out)
 	}
 	c.setSplitBy(all, out.Schema)
-	return out, c.withhold(all, out)
+	err = c.withhold(all, out)
+	out.Schema.FoldIDs = slices.ContainsFunc(out.Schema.Columns,
+		func(c schemas.Column) bool { return c.Hashed || c.Entity })
+	return out, err
 }
 
 // draftRows infers a schema from the rows of all files. It also returns the drafter that holds the

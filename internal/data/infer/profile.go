@@ -163,7 +163,7 @@ func (p *profile) observe(text string) error {
 	if !utf8.ValidString(text) {
 		return fmt.Errorf("%s: %w", schemas.Quoted(text), validate.ErrEncoding)
 	}
-	text = schemas.Composed(text)
+	text = schemas.SingleSpaced(schemas.Composed(text))
 	if schemas.Lists(p.pending, text) {
 		p.pendingRows[strings.Clone(text)]++
 		return nil

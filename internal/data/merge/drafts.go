@@ -198,6 +198,7 @@ func (m *merger) mergeSettings() {
 			m.conflict("%s and %s differ in the key unit or image", first.Name, d.Name)
 		}
 		out.Grow, out.FoldWidth = out.Grow || s.Grow, out.FoldWidth || s.FoldWidth
+		out.FoldIDs = out.FoldIDs || s.FoldIDs
 		// An empty delay does not parse, and counts as zero.
 		longest, _ := setting.ParseDuration(out.LabelDelay)
 		if delay, _ := setting.ParseDuration(s.LabelDelay); delay > longest {

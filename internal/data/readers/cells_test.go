@@ -64,3 +64,24 @@ func TestASecondSheetIsNoUnknownFileType(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSpellingsOfAnID(t *testing.T) {
+	for _, c := range []struct{ column, id, other string }{
+		{`"kind":"id","hashed":true,"min":1,"max":1e6`, "77", "77.0"},
+		{`"kind":"id","hashed":true,"owner":true,"min":1,"max":1e15`, "77", "77.0"},
+		{`"kind":"key","entity":true`, "oat milk", "oat \u00a0milk"},
+	} {
+		for _, folds := range []bool{true, false} {
+			s := cellSchema(t, "", `{"name":"x",`+c.column+`},{"name":"z","kind":"boolean"}`)
+			s.FoldIDs = folds
+			rows, err := datatest.RowsOf(strings.NewReader("x,z,y\n"+c.id+",1,1\n"+c.other+",1,1\n"), s,
+				readers.CSV{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if x, _ := requested(s, c.other); (rows[0][0] == rows[1][0]) != folds || x != rows[1][0] {
+				t.Errorf("%s, foldIds %v: rows %v, request %v", c.column, folds, rows, x)
+			}
+		}
+	}
+}

@@ -9,16 +9,18 @@ import (
 
 // WithoutGrowth returns a copy of s without Grow, FoldWidth, TestSplit, NoCustomers,
 // LogPredictions, ReplaceGroups, Shareable, NoneOf, Pending and aliases. These settings apply only
-// to tables, and older versions cannot parse them. If s uses none of them, the result is s itself.
+// to tables, and older versions cannot parse them. The same holds for FoldIDs, unless a feature is
+// hashed. If s uses none of them, the result is s itself.
 func WithoutGrowth(s *Schema) *Schema {
 	tableOnly := func(c Column) bool { return c.Aliases != nil || c.Shareable || HasPending(&c) }
 	if !s.Grow && !s.FoldWidth && !s.TestSplit && !s.NoCustomers && !s.LogPredictions &&
-		!s.ReplaceGroups && !slices.ContainsFunc(s.Columns, tableOnly) {
+		!s.ReplaceGroups && s.FoldIDs == modelFoldsIDs(s) && !slices.ContainsFunc(s.Columns, tableOnly) {
 		return s
 	}
 	out := *s
 	out.Grow, out.FoldWidth, out.TestSplit, out.NoCustomers = false, false, false, false
 	out.LogPredictions, out.ReplaceGroups, out.Columns = false, false, slices.Clone(s.Columns)
+	out.FoldIDs = modelFoldsIDs(s)
 	for i := range out.Columns {
 		out.Columns[i].Aliases, out.Columns[i].Shareable = nil, false
 		out.Columns[i].NoneOf, out.Columns[i].Pending = nil, nil
@@ -31,13 +33,15 @@ func WithoutGrowth(s *Schema) *Schema {
 // data files. They are not serialised.
 type files struct {
 	grow, foldWidth bool
+	foldIDs         bool
 	aliases         map[string][]string // keyed by column name
 	ignore          []string            // the aliases of the removed key columns
 	label           Column              // for its NoneOf and Pending
 }
 
 func filesOf(s *Schema) *files {
-	f := &files{grow: s.Grow, foldWidth: s.FoldWidth, aliases: map[string][]string{}}
+	f := &files{grow: s.Grow, foldWidth: s.FoldWidth, foldIDs: s.FoldIDs,
+		aliases: map[string][]string{}}
 	for i := range s.Columns {
 		if s.Columns[i].Name == s.Label {
 			f.label = s.Columns[i]
@@ -61,6 +65,7 @@ func ForFiles(s *Schema) *Schema {
 	out := *s
 	out.files, out.Grow, out.Columns = nil, s.files.grow, slices.Clone(s.Columns)
 	out.FoldWidth, out.Ignore = s.files.foldWidth, slices.Concat(s.Ignore, s.files.ignore)
+	out.FoldIDs = s.files.foldIDs
 	for i := range out.Columns {
 		out.Columns[i].Aliases = s.files.aliases[out.Columns[i].Name]
 		if c := &out.Columns[i]; c.Name == s.files.label.Name {

@@ -94,9 +94,7 @@ func (c *Catalogue) id(name string) (id float64, known bool) {
 		return id, err == nil && name != ""
 	}
 	if id, known = c.ids[name]; !known {
-		if whole, ok := withoutPoint(name); ok {
-			id, known = c.ids[whole]
-		}
+		id, known = c.ids[FoldedID(name)]
 	}
 	return id, known
 }

@@ -49,15 +49,16 @@ func (c *Column) idOf(text string) (float64, error) {
 	return c.Min + float64(high), nil
 }
 
-// listed returns the index of text in the column's categories, or -1. "77.0" also matches "77".
+// listed returns the index of text in the column's categories, or -1. A text that is not listed
+// also matches its FoldedID.
 func (c *Column) listed(text string) int {
 	i := indexOf(c.Categories, text)
 	if i < 0 && !plainText(text) {
 		i = slices.IndexFunc(c.Categories, func(word string) bool { return sameWord(word, text) })
 	}
 	if i < 0 {
-		if whole, ok := withoutPoint(text); ok {
-			return slices.Index(c.Categories, whole)
+		if folded := FoldedID(text); folded != text {
+			return slices.Index(c.Categories, folded)
 		}
 	}
 	return i
@@ -140,6 +141,9 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 		}
 		var ids []any
 		for _, name := range names {
+			if FoldsIDs(s, of) {
+				name = FoldedID(name)
+			}
 			id, err := of.idOf(name)
 			switch {
 			case err == nil:

@@ -134,6 +134,9 @@ func (s *Schema) ReadInputs(
 		if s.Grow && Folds(s, &s.Columns[i]) {
 			column = s.Columns[i].asListed(s, column)
 		}
+		if FoldsIDs(s, &s.Columns[i]) {
+			column = column.withFoldedIDs()
+		}
 		if err := s.Columns[i].readValues(column, rows, places[i], unseen); err != nil {
 			return nil, err
 		}

@@ -20,6 +20,7 @@ func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
 	out.Baskets, out.TestSplit = s.Baskets || held.Baskets, s.TestSplit || held.TestSplit
 	out.History, out.SplitBy = cmp.Or(s.History, held.History), cmp.Or(s.SplitBy, held.SplitBy)
+	out.FoldIDs = held.FoldIDs
 	places, renames := s.columnsByName(), s.mayRename(held)
 	for i := range was.Columns {
 		old := &was.Columns[i]

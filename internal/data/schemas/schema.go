@@ -196,6 +196,9 @@ type Schema struct {
 	// FoldWidth makes a table with Grow match full-width letters and digits, such as ＶＩＰ, to the
 	// category with ordinary ones. Like Grow, it is not part of a job's schema.
 	FoldWidth bool `json:"foldWidth,omitempty"`
+	// FoldIDs makes keys and hashed ids ignore a zero fraction and irregular spaces; see FoldedID. A
+	// table with rows cannot change it. A job's schema has it only if a feature is hashed.
+	FoldIDs bool `json:"foldIds,omitempty"`
 	// LabelDelay is how long after a row's time its label is final, such as 30d. A label that was
 	// reported earlier is not used for training or evaluation. It requires a time column.
 	LabelDelay string `json:"labelDelay,omitempty"`

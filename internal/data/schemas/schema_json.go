@@ -19,7 +19,7 @@ var schemaKeys = []string{
 	"baskets", "quantity", "cancelled", "shareable", "testSplit", "splitBy",
 	"history", "number", "horizon", "step", "entity", "fromHistory", "logPredictions",
 	"noneOf", "pending", "replaceGroups", "remarks", "session", "event", "purchase", "search",
-	"totals", "plans", "percent",
+	"totals", "plans", "percent", "foldIds",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

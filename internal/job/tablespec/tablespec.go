@@ -18,6 +18,7 @@ const MaxBytes = 16 << 10
 type Settings struct {
 	Grow      bool `json:"grow,omitempty"`
 	FoldWidth bool `json:"foldWidth,omitempty"`
+	FoldIDs   bool `json:"foldIds,omitempty"`
 	TestSplit bool `json:"testSplit,omitempty"`
 	// LogPredictions is only for invitations, whose terms disclose it. Nodes ignore it in an offer.
 	LogPredictions bool `json:"logPredictions,omitempty"`
@@ -42,7 +43,8 @@ type Settings struct {
 func Of(table *schemas.Schema) Settings {
 	s := Settings{Grow: table.Grow, FoldWidth: table.FoldWidth, TestSplit: table.TestSplit,
 		LogPredictions: table.LogPredictions, ReplaceGroups: table.ReplaceGroups,
-		NoneOf: table.LabelColumn().NoneOf, Pending: table.LabelColumn().Pending,
+		FoldIDs: table.FoldIDs,
+		NoneOf:  table.LabelColumn().NoneOf, Pending: table.LabelColumn().Pending,
 		Aliases: map[string][]string{}}
 	for _, c := range table.Columns {
 		if schemas.IsOnlyKey(&c) {
@@ -93,6 +95,7 @@ func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
 		c.Aliases, c.Digest, c.Dim = s.Aliases[c.Name], "", 0
 	}
 	table.LogPredictions = s.LogPredictions && schemas.HasRecords(&table)
+	table.FoldIDs = s.FoldIDs
 	table.ReplaceGroups = s.ReplaceGroups
 	label := table.LabelColumn()
 	label.NoneOf, label.Pending = s.NoneOf, s.Pending

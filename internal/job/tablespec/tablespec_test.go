@@ -8,7 +8,8 @@ import (
 
 func TestSettingsRestoreATablesSchema(t *testing.T) {
 	table := &schemas.Schema{Name: "t", Unit: "row", Label: "y", Ignore: []string{"line"},
-		Grow: true, FoldWidth: true, TestSplit: true, LogPredictions: true, Columns: []schemas.Column{
+		Grow: true, FoldWidth: true, FoldIDs: true, TestSplit: true, LogPredictions: true,
+		Columns: []schemas.Column{
 			{Name: "order", Key: true, Group: true},
 			{Name: "brand", Kind: schemas.Category, Categories: []string{"a"}, Shareable: true,
 				Aliases: []string{"make"}},

@@ -52,6 +52,7 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
 	s.FoldWidth = table.FoldWidth
+	s.FoldIDs = table.FoldIDs
 	others := slices.Concat(release.Ignore, table.Ignore)
 	named := func(name string) int {
 		return slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })

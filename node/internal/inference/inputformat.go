@@ -8,13 +8,14 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// A node must parse a prediction request in the same way as an imported row. Two settings of the
+// A node must parse a prediction request in the same way as an imported row. These settings of the
 // node's table therefore override those of the release:
 //
 //   - The hour of a timestamp is computed in the table's time zone. If the table has no time zone,
 //     the hour is used as written.
 //   - If the table's schema has the setting `grow: true`, categories are matched regardless of case
 //     and whitespace.
+//   - Ids are hashed as the table hashes them; see Schema.FoldIDs.
 
 // inputFormat holds the settings with which a table parses times and categories, so that prediction
 // requests can be parsed in the same way. A nil inputFormat keeps the settings of the model's
@@ -23,6 +24,7 @@ type inputFormat struct {
 	name            string
 	foldsCategories bool // whether categories are matched ignoring case and spaces
 	foldsWidth      bool // see Schema.FoldWidth
+	foldsIDs        bool // see Schema.FoldIDs
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
@@ -31,7 +33,7 @@ type inputFormat struct {
 // apply returns a version of the schema s that parses times and matches categories as the node's
 // table does.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
-	if z == nil || s.Zone() == z.name && !z.foldsCategories {
+	if z == nil || s.Zone() == z.name && !z.foldsCategories && s.FoldIDs == z.foldsIDs {
 		return s
 	}
 	z.mu.Lock()
@@ -39,6 +41,7 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	if z.from != s {
 		to := *s.WithZone(z.name)
 		to.Grow, to.FoldWidth = z.foldsCategories, z.foldsWidth
+		to.FoldIDs = z.foldsIDs
 		z.from, z.to = s, &to
 	}
 	return z.to
@@ -60,9 +63,10 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	name, folds := table.Schema().Zone(), scoring.FoldsAllCategories(table.Schema())
 	in.format = m.format.Load()
 	width := table.Schema().FoldWidth
+	ids := table.Schema().FoldIDs
 	if z := in.format; z == nil || z.name != name || z.foldsCategories != folds ||
-		z.foldsWidth != width {
-		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width}
+		z.foldsWidth != width || z.foldsIDs != ids {
+		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width, foldsIDs: ids}
 		m.format.Store(in.format)
 	}
 	return in

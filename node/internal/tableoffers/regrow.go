@@ -55,6 +55,7 @@ func differingSettings(replaced, restored *schemas.Schema) (lines []string) {
 		}
 	}
 	note("foldWidth", replaced.FoldWidth, restored.FoldWidth)
+	note("foldIds", replaced.FoldIDs, restored.FoldIDs)
 	note("logPredictions", replaced.LogPredictions, restored.LogPredictions)
 	note("noCustomers", replaced.NoCustomers, restored.NoCustomers)
 	if replaced.SplitBy != restored.SplitBy {

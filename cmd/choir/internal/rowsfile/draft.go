@@ -220,6 +220,9 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	if s.FoldWidth {
 		w.line("foldWidth: ", true, "full-width letters and digits match their category")
 	}
+	if s.FoldIDs {
+		w.line("foldIds: ", true, "the id 77.0 is 77, and extra spaces in an id do not count")
+	}
 	if len(d.Ignored) > 0 {
 		w.line("ignore:", nil, "")
 	}

@@ -29,12 +29,12 @@ type labelWords struct {
 }
 
 // matchCase returns the table's custom word for true or false if `text` differs from that word only
-// in case. Otherwise "Nein" would be read as false in a table where "nein" means true. It returns
-// `text` unchanged unless both custom words are also standard booleans.
+// in case. Otherwise "Nein" would be read as false in a table where "nein" means true. It does so only
+// if both custom words are also standard booleans. A difference in spaces never counts.
 func (w *labelWords) matchCase(text string) string {
 	for _, own := range []string{w.yes, w.no} {
-		if text != own && strings.EqualFold(text, own) && schemas.IsBoolean(w.yes) &&
-			schemas.IsBoolean(w.no) {
+		if schemas.SingleSpaced(text) == schemas.SingleSpaced(own) ||
+			strings.EqualFold(text, own) && schemas.IsBoolean(w.yes) && schemas.IsBoolean(w.no) {
 			return own
 		}
 	}

@@ -80,7 +80,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float64) error {
 	c := &s.Columns[k]
 	text = strings.TrimSpace(text)
-	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) ||
+	if f.isMissing(text) || c.Remarks && schemas.IsRemark(text) ||
 		c.Search && schemas.IsMissingWord(text) {
 		text = ""
 	}
@@ -110,10 +110,11 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	if text, err = f.normalize(s, k, text); err != nil {
 		return f.addNumberHint(c, k, written, err)
 	}
-	// Warn about an id such as 77.0, but do not normalise it to 77. Ids in this column are stored
-	// as hashes, and earlier imports may have hashed "77.0". Normalising would give the same
-	// customer a different hash in new rows.
-	if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
+	// Without FoldIDs, earlier imports may have hashed "77.0". Folding would give the same customer
+	// a different hash in new rows.
+	if schemas.FoldsIDs(s, c) {
+		text = schemas.FoldedID(text)
+	} else if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
 	if id, known := f.lookUpID(s, k, text); known {
@@ -144,6 +145,12 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 		return f.addNumberHint(c, k, written, err)
 	}
 	return nil
+}
+
+// isMissing reports whether the format options list a trimmed text as a missing value.
+func (f *fieldParser) isMissing(text string) bool {
+	return f.missing != nil &&
+		(slices.Contains(f.missing, text) || slices.Contains(f.missing, schemas.SingleSpaced(text)))
 }
 
 // parseValue parses a string or a JSON value as column k, and extends the schema with new values if
@@ -258,13 +265,13 @@ func (f *fieldParser) lookUpID(s *schemas.Schema, k int, text string) (id float6
 // and "false" for the one other value. A third value is an error, so that a typo does not become a
 // label.
 func (f *fieldParser) parseLabel(text string) (string, error) {
-	switch {
-	case text == f.yes:
+	switch spaced := schemas.SingleSpaced(text); {
+	case spaced == schemas.SingleSpaced(f.yes):
 		f.sawPositive = true
 		return "true", nil
 	case f.no == "":
 		f.no = text
-	case text != f.no:
+	case spaced != schemas.SingleSpaced(f.no):
 		return "", fmt.Errorf("%s is neither %s (true) nor %s (false)",
 			schemas.Quoted(text), schemas.Quoted(f.yes), schemas.Quoted(f.no))
 	}
@@ -290,7 +297,7 @@ func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
 			all = append(all, fmt.Sprintf("column %s: the id %s has a decimal point, so it will not match "+
-				"the same id written as an integer; export ids as integers or text",
+				"the same id written as an integer; keep one spelling, or set foldIds: true in a new table",
 				s.Columns[i].Name, schemas.Quoted(id)))
 		}
 	}

@@ -3,7 +3,6 @@ package parse
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
@@ -37,7 +36,7 @@ func (p *Probe) Accepts(s *schemas.Schema, text string) bool {
 }
 
 // IsMissing reports whether text, which must be trimmed, is configured to mean a missing value.
-func (p *Probe) IsMissing(text string) bool { return slices.Contains(p.fields.missing, text) }
+func (p *Probe) IsMissing(text string) bool { return p.fields.isMissing(text) }
 
 // AddMissing adds strings that mean a missing value.
 func (p *Probe) AddMissing(words []string) { p.fields.missing = append(p.fields.missing, words...) }

@@ -52,7 +52,7 @@ func Named(id string) (Person, error) {
 	if id = strings.TrimSpace(id); id == "" {
 		return nil, errors.New("the customer id is empty")
 	}
-	who := Person{schemas.HashOwner(id)}
+	who := Person{schemas.HashOwner(id), schemas.HashOwner(schemas.FoldedID(id))}
 	if m := wholeNumber.FindStringSubmatch(id); m != nil {
 		who = append(who, schemas.HashOwner(m[1]), schemas.HashOwner(m[1]+".0"))
 		if n, err := strconv.ParseUint(m[1], 10, 32); err == nil {

@@ -125,6 +125,7 @@ func (im *Importer) successor(
 	// The label delay cannot be removed, because stored rows may be waiting or lack a label.
 	schema.LabelDelay = cmp.Or(given.LabelDelay, held.LabelDelay)
 	schema.SplitBy = cmp.Or(given.SplitBy, held.SplitBy)
+	schema.FoldIDs = held.FoldIDs // a change would give stored ids other hashes
 	return schema.WithZone(cmp.Or(given.Zone(), held.Zone())), nil
 }
 

@@ -1,0 +1,49 @@
+package schemas
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// SingleSpaced replaces each run of white space in a trimmed text, including no-break spaces, with
+// one ordinary space.
+func SingleSpaced(text string) string {
+	isOdd := func(r rune) bool { return r != ' ' && unicode.IsSpace(r) }
+	if !strings.Contains(text, "  ") && !strings.ContainsFunc(text, isOdd) {
+		return text
+	}
+	return strings.Join(strings.Fields(text), " ")
+}
+
+// FoldedID returns the spelling of an id that a schema with FoldIDs hashes: 77 for 77.0, and words
+// with single spaces.
+func FoldedID(id string) string { return WithoutPoint(SingleSpaced(strings.TrimSpace(id))) }
+
+// FoldsIDs reports whether column c hashes the FoldedID of a cell. Programs make up session ids, so
+// those have only one spelling.
+func FoldsIDs(s *Schema, c *Column) bool {
+	return s.FoldIDs && (c.Hashed || c.Kind == Key && !c.Session)
+}
+
+// modelFoldsIDs reports whether FoldIDs affects a model's inputs, and not only a node's own rows.
+func modelFoldsIDs(s *Schema) bool {
+	return s.FoldIDs &&
+		slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Hashed && c.Feature() })
+}
+
+// withFoldedIDs returns a copy of v in which each string is replaced with its FoldedID.
+func (v *Values) withFoldedIDs() *Values {
+	out := *v
+	out.Texts = slices.Clone(v.Texts)
+	for k, id := range out.Texts {
+		out.Texts[k] = FoldedID(id)
+	}
+	out.Mixed = slices.Clone(v.Mixed)
+	for k, value := range out.Mixed {
+		if id, ok := value.(string); ok {
+			out.Mixed[k] = FoldedID(id)
+		}
+	}
+	return &out
+}
