@@ -396,13 +396,30 @@ func algorithmNeeds(settings []byte) uint32 {
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each key
 // that needs a version above protocol.Floor, with Feature.NeededIf.
 func SchemaNeeds(schema []byte) uint32 {
-	return protocol.CellRules.NeededIf(setsKey(schema, "percent") || setsKey(schema, "foldIds"))
-}
-
-// setsKey reports whether a canonically encoded schema sets a boolean key. A name or a category
-// cannot match, because JSON escapes its quotes.
-func setsKey(schema []byte, key string) bool {
-	return bytes.Contains(schema, []byte(`"`+key+`":true`))
+	var s struct {
+		FoldIDs bool
+		History struct{ Totals bool }
+		Columns []struct {
+			Cancelled, Count, Counter bool
+			Percent                   bool
+			Bits                      int
+			TimeOfDay                 string
+		}
+	}
+	needed := uint32(protocol.Oldest)
+	if json.Unmarshal(schema, &s) != nil {
+		return needed // a malformed schema is rejected elsewhere
+	}
+	for _, c := range s.Columns {
+		needed = max(needed,
+			protocol.CancelledLines.NeededIf(c.Cancelled && s.History.Totals),
+			protocol.CountedLines.NeededIf(c.Count),
+			protocol.DeepImages.NeededIf(c.Bits != 0),
+			protocol.TimeColumns.NeededIf(c.Counter || c.TimeOfDay != ""),
+			protocol.CellRules.NeededIf(c.Percent || s.FoldIDs),
+		)
+	}
+	return needed
 }
 
 func fieldsNeed(m protoreflect.Message) uint32 {

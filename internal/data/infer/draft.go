@@ -105,7 +105,7 @@ func FromFile(
 }
 
 // profileFile builds the column profiles of a file. Whenever it detects a format option, such as
-// the encoding, it rereads the file with that option. Each pass starts from a copy of the given
+// the date order, it rereads the file with that option. Each pass starts from a copy of the given
 // drafter, which must not have read any rows.
 func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, error) {
 	how := blank.how
@@ -123,11 +123,6 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 		d.how, d.byName = how, map[string]int{}
 		err := d.read(f, r)
 		d.inherits.firsts = nil
-		if errors.Is(err, validate.ErrEncoding) && how.Encoding == "" && rewind() {
-			if how.Encoding = parse.DetectEncoding(r); how.Encoding != "" && rewind() {
-				continue
-			}
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -176,8 +171,8 @@ type drafter struct {
 // read adds all rows of the file to the column profiles.
 func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 	parser := readers.NewParser(d.how)
-	parser.Sample = &parse.EncodingSample{}
-	defer func() { err = parser.Sample.Explain(err) }()
+	parser.Decoding = &parse.Decoding{}
+	defer func() { err = parser.Decoding.Explain(err) }()
 	switch f, r = f.Detect(r); f {
 	case readers.FormatCSV:
 		err = d.readTable(parser, r)
@@ -209,7 +204,9 @@ func (d *drafter) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.warnOfFewGroups()
+	if err := d.checkGroupCount(); err != nil {
+		return nil, err
+	}
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
 		Grow: true, FoldIDs: true}, Rows: d.rows, Skipped: d.skipped, How: d.how,
 		Notes: map[string]string{}, Warnings: d.warnings}
@@ -242,6 +239,7 @@ func (d *drafter) draft() (*Draft, error) {
 		return nil, err
 	}
 	d.markInherited(out)
+	d.markTimesOfDay(out)
 	d.setZone(out)
 	out.Schema.Complete()
 	foldWidth(out.Schema)
@@ -405,6 +403,7 @@ func (d *drafter) add(name string, among int) *profile {
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)
 	d.columns, p.line = append(d.columns, p), &d.line
 	p.kind = d.choices.kindOf(name)
+	p.namedAsTime = d.namesTime(p)
 	p.hidesRemarks = isMeasured(p.kind) ||
 		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
 	if SameName(name, d.options.Label) && !d.choices.Filled { // with Filled, omitted means false
@@ -462,6 +461,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 	// Skip unnamed columns.
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(p *profile) bool { return p.name == "" })
+	d.findTimesOfDayIn(t, columns)
 	return d.readRows(func() (int, schemas.Row, error) {
 		line, fields, err := t.Next()
 		if errors.Is(err, io.EOF) {
@@ -471,6 +471,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			return line, nil, err
 		}
 		d.line = line
+		d.joinFields(fields, columns)
 		d.inherits.fill(func(name string) (any, bool) {
 			at := d.byName[name]
 			return fields[at], columns[at].isEmpty(fields[at])

@@ -52,7 +52,7 @@ func (f *forecast) history(d *Draft) (h *schemas.History, err error) {
 		return nil, err
 	}
 	why := f.whyNoTotals(d.Schema, h.By, sorted[0])
-	if why != "" && (f.set == nil || f.step != f.set.Step) {
+	if why != "" && (f.set == nil || f.step != f.set.Step || d.Schema.LabelColumn().Count) {
 		return nil, usererr.WithHint(fmt.Errorf("--horizon requires time series, and the rows cannot be "+
 			"summed into any, because %s", why), "to predict an outcome of each row, omit --horizon and "+
 			"--step, and pass --label-delay")
@@ -62,6 +62,13 @@ func (f *forecast) history(d *Draft) (h *schemas.History, err error) {
 		h.Totals = false
 		d.Remarks = append(d.Remarks, "absent and empty values of "+d.Schema.Label+" count as unknown, "+
 			"so the model has no totals and no --next; if they mean 0, pass --step "+h.Step)
+	}
+	if !h.Totals && d.Schema.LabelColumn().Kind == schemas.Numeric {
+		entity := f.seriesEntity(d.Schema, f.set)
+		if h.By = f.withSeries(h.By, entity); len(h.By) > schemas.MaxEntities {
+			return nil, usererr.Usage("--history lacks "+entity+", which identifies a series",
+				"put it in the place of another entity")
+		}
 	}
 	h.Horizon, err = series.Horizon(cmp.Or(ch.Horizon, "1"), f.step)
 	if err == nil && len(f.times) >= d.Rows { // a huge file's later times are not recorded
@@ -159,17 +166,7 @@ func (f *forecast) hasUnknownSteps(label *sharedColumn) bool {
 	p := label.all
 	empty := 100*p.missing(len(f.times)) > len(f.times)
 	gaps := empty || f.set.Absent > .01 && f.set.Absent <= maxAbsent
-	return f.choices.Horizon == "" && empty || gaps && p.low > max(p.high/5, 3)
-}
-
-// warnOfCancelled warns of lines that the totals would include although they were not sold.
-func (f *forecast) warnOfCancelled(d *Draft) {
-	for _, one := range f.columns {
-		if p := *one.all; p.values > p.nullWords && one.name != d.Schema.Label && p.asCancelled(d.Rows) {
-			d.Warnings = append(d.Warnings, "column "+one.name+" marks cancelled lines, which count as "+
-				"demand; leave them out of the export, or give them the quantity 0")
-		}
-	}
+	return f.choices.Horizon == "" && empty || gaps && p.isFarFromZero()
 }
 
 // finish adapts a draft that has its history to forecasting. `before` is its schema without one.
@@ -184,10 +181,14 @@ func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 	sparse := false
 	if s.History.Totals {
 		f.ids = f.seriesIDs(f.entityColumns(s.History.By[0]))
+		if err := f.setCancelled(d); err != nil {
+			return err
+		}
 		sparse = f.fitTotals(d)
-		f.warnOfCancelled(d)
 	} else if s.LabelColumn().Kind == schemas.Numeric {
-		f.warnOfAbsentZeros(d, f.set)
+		if err := f.checkAbsentSteps(s); err != nil {
+			return err
+		}
 	}
 	if !f.areRegularOrders(s, s.History.By) {
 		f.keepKnownInputs(d, sparse)

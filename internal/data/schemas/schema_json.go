@@ -14,12 +14,13 @@ var schemaKeys = []string{
 	"name", "columns", "label", "unit", "ignore", "image", "grow", "foldWidth", "noCustomers",
 	"kind", "min", "max", "categories", "longTail", "required",
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
+	"counter", "timeOfDay",
 	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",
 	"oneOf", "filled", "duration", "since", "group", "inherit", "labelDelay",
 	"baskets", "quantity", "cancelled", "shareable", "testSplit", "splitBy",
 	"history", "number", "horizon", "step", "entity", "fromHistory", "logPredictions",
 	"noneOf", "pending", "replaceGroups", "remarks", "session", "event", "purchase", "search",
-	"totals", "plans", "percent", "foldIds",
+	"totals", "plans", "count", "bits", "percent", "foldIds",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

@@ -16,6 +16,7 @@ import (
 //   - If the table's schema has the setting `grow: true`, categories are matched regardless of case
 //     and whitespace.
 //   - Ids are hashed as the table hashes them; see Schema.FoldIDs.
+//   - If the table's times are a counter, no number is a serial date.
 
 // inputFormat holds the settings with which a table parses times and categories, so that prediction
 // requests can be parsed in the same way. A nil inputFormat keeps the settings of the model's
@@ -25,6 +26,7 @@ type inputFormat struct {
 	foldsCategories bool // whether categories are matched ignoring case and spaces
 	foldsWidth      bool // see Schema.FoldWidth
 	foldsIDs        bool // see Schema.FoldIDs
+	counter         bool // see Column.Counter
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
@@ -33,13 +35,17 @@ type inputFormat struct {
 // apply returns a version of the schema s that parses times and matches categories as the node's
 // table does.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
-	if z == nil || s.Zone() == z.name && !z.foldsCategories && s.FoldIDs == z.foldsIDs {
+	if z == nil || s.Zone() == z.name && !z.foldsCategories && s.FoldIDs == z.foldsIDs &&
+		!z.counter {
 		return s
 	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if z.from != s {
 		to := *s.WithZone(z.name)
+		if z.counter && !schemas.HasParts(s) {
+			to = *schemas.WithCounter(&to)
+		}
 		to.Grow, to.FoldWidth = z.foldsCategories, z.foldsWidth
 		to.FoldIDs = z.foldsIDs
 		z.from, z.to = s, &to
@@ -64,9 +70,11 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	in.format = m.format.Load()
 	width := table.Schema().FoldWidth
 	ids := table.Schema().FoldIDs
+	counter := schemas.HasCounter(table.InputSchema())
 	if z := in.format; z == nil || z.name != name || z.foldsCategories != folds ||
-		z.foldsWidth != width || z.foldsIDs != ids {
-		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width, foldsIDs: ids}
+		z.foldsWidth != width || z.counter != counter || z.foldsIDs != ids {
+		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width,
+			counter: counter, foldsIDs: ids}
 		m.format.Store(in.format)
 	}
 	return in
@@ -78,7 +86,7 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	ignored := func(t Tensor) bool {
 		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&
-			!hasColumn(release, t.Name)
+			!hasColumn(release, t.Name) && !slices.Contains(schemas.TimesOfDay(release), t.Name)
 	}
 	if !slices.ContainsFunc(in.tensors, ignored) {
 		return in
@@ -94,7 +102,7 @@ func (s *Server) ignored(m *release) []string {
 	if table, _ := s.deps.table(schema); table != nil && table.Schema() != nil {
 		names = append(names, table.Schema().Ignore...)
 	}
-	further := s.extraInputs(m)
+	further := slices.Concat(s.extraInputs(m), schemas.TimesOfDay(schema))
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return slices.Contains(further, name) || name != schema.Label && hasColumn(schema, name)
 	})

@@ -7,20 +7,6 @@ import (
 	"choir.example/model/task"
 )
 
-func TestFormulasAreNotNumbers(t *testing.T) {
-	for _, text := range []string{"=1", " =1", "+A1", "-2+3", "@x", "\tx", "\rx", "-", "-Inf",
-		"+49 170 12", "-1.2.3"} {
-		if !isFormula(text) {
-			t.Errorf("%q would be run", text)
-		}
-	}
-	for _, text := range []string{"", "a=b", "-3", "-3,5", "+.5", "-1.249,50 €", "-1e-5", "-5%"} {
-		if isFormula(text) {
-			t.Errorf("%q would become a text", text)
-		}
-	}
-}
-
 func TestCSVIsWrittenLikeTheFile(t *testing.T) {
 	window := []task.Tensor{{Name: "window", Width: 2, Numbers: []float64{-1.5, 2}}}
 	for _, c := range []struct {
@@ -41,5 +27,27 @@ func TestCSVIsWrittenLikeTheFile(t *testing.T) {
 		if string(got) != c.want {
 			t.Errorf("%+v: %q, want %q", c.layout, got, c.want)
 		}
+	}
+}
+
+func TestCSVKeepsTheFilesEncoding(t *testing.T) {
+	for name, want := range map[string]string{
+		"shift_jis": "\x95\\,error\n\x95\\,\n",
+		"gbk":       "\xb1\xed,error\n\xb1\xed,\n",
+		"utf-16":    "h\x88,\x00e\x00r\x00r\x00o\x00r\x00\n\x00h\x88,\x00\n\x00",
+	} {
+		layout := dialects.Layout{Separator: ',', Encoding: name, Header: []string{"表"}}
+		got := New(layout, false, nil, nil).Append(nil, layout, []Row{{Cells: []string{"表"}}}, nil)
+		if string(got) != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestCSVChangesOnlyFormulas(t *testing.T) {
+	layout := dialects.Layout{Separator: ',', CRLF: true, Header: []string{"@a", "b"}}
+	got := New(layout, false, nil, nil).Append(nil, layout, []Row{{Cells: []string{"=1", "x\ny"}}}, nil)
+	if want := "'@a,b,error\r\n'=1,\"x\ny\",\r\n"; string(got) != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -1,6 +1,7 @@
 package rowsfile
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,9 @@ import (
 
 	"choir.example/cmd/choir/internal/interview"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/usererr"
 )
 
 // eventLog returns a file of 60 sessions with five events each. `cells` names a generator below for
@@ -85,10 +89,8 @@ func TestDraftRecognisesEventLogs(t *testing.T) {
 		hasRoles("aid", "ts", "session", "", "type", "", `purchase: \[orders\]`))
 	add("Yoochoose", "Session ID,Timestamp,Item ID,Category", "visit time item 0|S|1",
 		hasRoles("Item ID", "Timestamp", "Session ID", "", "", "", ""))
-	dates := hasRoles("itemId", "eventdate", "sessionId", "userId", "", "", "")
-	dates.not = slices.DeleteFunc(dates.not, func(text string) bool { return text == "warning" })
-	dates.want = append(dates.want, "warning: column eventdate: .* same time")
-	add("Diginetica", "sessionId,userId,itemId,timeframe,eventdate", "visit NA item row day", dates)
+	add("Diginetica", "sessionId,userId,itemId,timeframe,eventdate", "visit NA item row day",
+		hasRoles("itemId", "eventdate", "sessionId", "userId", "", "", ""))
 	add("GA4", "event_date,event_timestamp,event_name,user_id,user_pseudo_id,ga_session_id,"+
 		"ga_session_number,item_id,item_name,quantity",
 		"yyyymmdd us view_item|select_item|add_to_cart|begin_checkout|purchase member user visit "+
@@ -155,7 +157,9 @@ func TestEventFlags(t *testing.T) {
 		"no known purchase": {files: unnamed, flags: DraftFlags{Session: "a", Event: "b"},
 			want: all(`purchase: \[purchase\]`, "recognised as a purchase.*--event.*b=VALUE")},
 		"a misspelt purchase": {files: shop, flags: DraftFlags{Event: "event_type=bye"},
-			want: all(`no row has the --event value "bye"`)},
+			refusal: `(?s)no row has "bye".*"purchase".*--event.*event_type=VALUE`},
+		"a purchase of another shop": {files: shop, flags: DraftFlags{Event: "event_type=buy,purchase"},
+			want: all(`purchase: \[buy, purchase\]`), not: all("warning")},
 		"no session": {files: shop, flags: DraftFlags{Session: "none"},
 			want: all("by: user_id", "200 rows have no customer.*--session"), not: all("session: true")},
 		"no search": {files: shop, flags: DraftFlags{Search: "none"},
@@ -199,11 +203,12 @@ func TestDraftWarnsOfEqualEventTimes(t *testing.T) {
 	})
 	checkDrafts(t, map[string]draftCase{
 		"milliseconds": {files: all(quick), want: all("event: true"), not: all("same time")},
-		"only dates": {files: all(days), not: all("newest first"),
-			want: all(`warning: column at: 7\d % of the events have the same time.*oldest first`)},
-		"newest first": {files: all(reversed(days)), want: all("newest first and must be reversed")},
-		"fine times":   {files: all(reversed(shopEvents())), not: all("warning")},
-		"orders":       {files: all(orders), want: all("event: true"), not: all("warning")},
+		"only dates":   {files: all(days), not: all("warning")},
+		"newest first": {files: all(reversed(days)), not: all("warning")},
+		"one date": {files: all(eventLog(header, "2026-03-01 session view|view|cart item")),
+			want: all(`warning: column at: \d+ % of the events have the same time.*not sorted`)},
+		"fine times": {files: all(reversed(shopEvents())), not: all("warning")},
+		"orders":     {files: all(orders), want: all("event: true"), not: all("warning")},
 		"shops with the same ids": {files: all(shopEvents(), shopEvents()), jointOnly: true,
 			not: all("same time")},
 	})
@@ -222,6 +227,15 @@ func TestDraftTreatsNotSetAsMissing(t *testing.T) {
 		"without searches": {files: all(views), want: want, not: not},
 		"two shops":        {files: all(views, views), jointOnly: true, want: want, not: not},
 	})
+	_, err := infer.FromReader("", strings.NewReader(views), "pipe", readers.CSV{})
+	hinted, ok := errors.AsType[*usererr.Hinted](err)
+	if !ok || !strings.Contains(hinted.Hint, "--missing") {
+		t.Errorf("a pipe: %v", err)
+	}
+	_, err = infer.FromReader("", strings.NewReader(views), "pipe", readers.CSV{Missing: "(not set)"})
+	if err != nil {
+		t.Errorf("a pipe with the flag: %v", err)
+	}
 }
 
 func TestASearchTermIsNeverTheCustomer(t *testing.T) {

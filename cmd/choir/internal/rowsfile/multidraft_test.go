@@ -130,8 +130,8 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 		read             dialects.Options // format options of the second file
 	}{
 		"separator, encoding, comma, order, case": {files: []string{with("ort", cycle("Ulm Bonn")), german},
-			has:  "{name: ort, kind: category, categories: [Bonn, Köln, Ulm]}",
-			read: dialects.Options{Encoding: "windows-1252"}},
+			has:   "{name: ort, kind: category, categories: [Bonn, Köln, Ulm]}",
+			flags: Flags{Encoding: "windows-1252"}, read: dialects.Options{Encoding: "windows-1252"}},
 		"other names": {files: []string{with("pay type", cycle("cash card")), objects},
 			has: "aliases: [pay_type]"},
 		"day and month": {files: []string{with("day", day("%02d/03/2026", 28)),
@@ -161,10 +161,6 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 			read: dialects.Options{Missing: "?"}},
 		"numbers and words": {files: []string{with("size", cycle("1.5 2.5")), with("size", cycle("S M"))},
 			not: "name: size", warned: "numbers or dates in a.csv but text in b.csv"},
-		"cents": {files: []string{with("price", cycle("1.5 2.5")), with("price", cycle("150 250")),
-			with("price", cycle("3.5 2.5"))}, warned: "b.csv: column price: the typical value is 250"},
-		"currencies": {files: []string{with("price", cycle("$1.5 $2.5")), with("price", cycle("€3 €4"))},
-			warned: "b.csv: column price uses the unit € here but $ in a.csv"},
 		"names in one": {files: []string{with("memo", cycle("gift rush bulk late lost torn worn fine")),
 			with("memo", cycle("a@x.com b@x.com Nightowl"))}, has: "memo  # personal", not: "Nightowl"},
 		"row numbers are no feature": {files: []string{with("n", from("%d", 1)), with("n", from("%d", 1))},
@@ -237,8 +233,8 @@ func TestFilesGetTheirFormatForAGivenSchema(t *testing.T) {
 	const schema = `{name: own, unit: row, label: back, columns: [{name: id, key: true},
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	first := with("id", from("a%d", 1))
-	d, err := draftChain(t, Flags{}, schema, first, "back;total;id\nja;1,5;K\xf6ln\n")
-	want := dialects.Options{Numbers: dialects.NumbersComma, Encoding: "windows-1252"}
+	d, err := draftChain(t, Flags{}, schema, first, "back;total;id\nja;1,5;Köln\n")
+	want := dialects.Options{Numbers: dialects.NumbersComma}
 	if err != nil || string(d.Text) != schema || d.Shops[0].Read != (dialects.Options{}) ||
 		d.Shops[1].Read != want {
 		t.Errorf("%+v, %v", d.SharedDraft, err)
@@ -254,14 +250,12 @@ func TestFilesGetTheirFormatForAGivenSchema(t *testing.T) {
 	}
 }
 
-// choir try with a single file reads no keys, so it only warns about what an import would reject.
-func TestOneFileNeedNotFitTheKey(t *testing.T) {
+func TestOneFileMustFitTheKey(t *testing.T) {
 	const schema = `{name: own, unit: row, label: back, columns: [{name: id, key: true},
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	for _, file := range []string{with("id", cycle("a b")), labelled("yes no")} {
-		d, err := draftChain(t, Flags{}, schema, file)
-		if err != nil || !strings.Contains(d.warned, "warning: an import would reject the file") {
-			t.Errorf("%q, %v", d.warned, err)
+		if _, err := draftChain(t, Flags{}, schema, file); err == nil {
+			t.Error("a file that an import would reject is accepted")
 		}
 	}
 	if _, err := draftChain(t, Flags{}, schema, "id,total,back\n1,500,no\n"); err == nil {

@@ -10,7 +10,6 @@ import (
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
-	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
@@ -159,7 +158,8 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	return v
 }
 
-// address adds the reader's flags to the commands in the view of s.
+// address adds the reader's flags to the commands in the view of s. JSON output goes without
+// them, so that it is the same for every reader.
 func (v *jobView) address(s *choirv1.JobStatus, reader advice.Context) {
 	v.Reason = v.why.Advice().In(reader)
 	v.Notes = reader.Address(s.Offers, s.Notes...)
@@ -205,7 +205,7 @@ func parenthesized(reason string) string {
 	if reason == "" {
 		return ""
 	}
-	return " (" + string(format.ShowBidi([]byte(reason))) + ")"
+	return " (" + reason + ")"
 }
 
 func (v *jobView) releaseText() string {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
@@ -119,10 +120,12 @@ func (b planner) studentRows() (public, validation []schemas.Row) {
 	case b.Student.Skip:
 		return nil, b.Validation
 	case b.Public != nil:
-		b.note(OverlapWarning(b.Model.Schema, b.Public, b.Validation))
-		return b.Public, b.Validation
+		if own, _ := Unshared(b.Model.Schema, b.Public, b.Validation); len(own) > 0 {
+			return pick(b.Public, own), b.Validation
+		}
 	}
-	split := SplitValidation(b.Model.Schema, len(b.Validation), b.Student.FromValidation)
+	split := SplitValidation(b.Model.Schema, len(b.Validation),
+		b.Student.FromValidation || b.Public != nil)
 	b.note(split.Note)
 	return pick(b.Validation, split.Train), pick(b.Validation, split.Gate)
 }
@@ -154,7 +157,7 @@ func releasePlan(
 	if err != nil {
 		return nil, err
 	}
-	spec.Protocol = protocol.Floor
+	spec.Protocol = max(protocol.Floor, state.SchemaNeeds(spec.Schema))
 	p := &Plan{maker: variants.Builder{Spec: spec, Float: m}}
 	if len(public) > 0 {
 		// In a real job, spec.Public is the id of a blob that holds the public rows. Here the rows
