@@ -129,6 +129,8 @@ func (p *program) categoryIndex(f field) string {
 func (p *program) id(f field) string {
 	bounds := fmt.Sprintf(", %d, %d", int(f.Min), int(f.Max))
 	switch {
+	case f.foldsIDs:
+		return f.read("folded", bounds)
 	case f.Hashed:
 		return f.read("hashed", bounds)
 	case f.isText():

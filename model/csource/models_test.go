@@ -197,7 +197,9 @@ func imported(t *testing.T, name string) *model.Model {
 func models(t *testing.T) map[string]*model.Model {
 	plain := func(label schemas.Column) *schemas.Schema { return schemaOf(label, plainColumns) }
 	mixed := func(label schemas.Column) *schemas.Schema {
-		return schemaOf(label, idColumns, plainColumns)
+		s := schemaOf(label, idColumns, plainColumns)
+		s.FoldIDs = label.Kind == schemas.Boolean // so that both ways to hash are tested
+		return s
 	}
 	small := schemaOf(number, plainColumns[:1], plainColumns[3:]) // raw inputs are not scaled
 	all := map[string]*model.Model{

@@ -54,6 +54,8 @@ type field struct {
 	*schemas.Column
 	index  int // index in the schema's columns
 	member string
+	// foldsIDs is true if the column hashes the schemas.FoldedID of its text.
+	foldsIDs bool
 }
 
 // fieldsOf returns the input columns and gives each a unique member name. Columns whose names are
@@ -63,7 +65,7 @@ func fieldsOf(s *schemas.Schema) (fields []field) {
 	taken := map[string]bool{}
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Name != s.Label && c.Feature() {
-			f := field{Column: c, index: i}
+			f := field{Column: c, index: i, foldsIDs: schemas.FoldsIDs(s, c)}
 			if name := identifier("col", c.Name); name == "col_"+c.Name {
 				f.member, taken[name] = name, true
 			}

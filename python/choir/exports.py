@@ -17,7 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from .hashing import hashed_id, text_ids, tidy
+from .hashing import folded_id, hashed_id, text_ids, tidy
 
 Column = Mapping[str, Any]
 
@@ -35,7 +35,7 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     """
     model = json.loads(session.get_modelmeta().custom_metadata_map.get("choir", "{}"))
     schema = model.get("schema", {})
-    columns = {column["name"]: column for column in schema.get("columns", [])}
+    columns = {column["name"]: {**column, "foldIds": schema.get("foldIds")} for column in schema.get("columns", [])}
     if any(wanted.name not in columns for wanted in session.get_inputs()):
         raise ValueError("the graph does not have one input per column; feed supports only choir's tabular exports")
     rows = rows.to_dict("records") if hasattr(rows, "to_dict") else list(rows)
@@ -121,7 +121,7 @@ def _boolean(value: Any, onnx_type: str) -> float:
 def _places(column: Column) -> Callable[[Any], int]:
     """Returns the function that finds a value in a column's list: from 1, or 0."""
     places = {tidy(word): place for place, word in enumerate(column["categories"], 1)}
-    return lambda value: places.get(_spelt(value)) or places.get(re.sub(r"^(-?\d+)\.0+$", r"\1", _spelt(value)), 0)
+    return lambda value: places.get(_spelt(value)) or places.get(folded_id(_spelt(value)), 0)
 
 
 def _ids(column: Column) -> Callable[[Any], int]:
@@ -132,6 +132,8 @@ def _ids(column: Column) -> Callable[[Any], int]:
             raise ValueError(f"{value!r} is not one of the column's ids")
         return int(x) if known else 0
 
+    if column.get("hashed") and column["foldIds"]:
+        return lambda value: hashed_id(folded_id(_spelt(value)), column)
     if column.get("hashed"):
         return lambda value: hashed_id(_spelt(value), column)
     return _places(column) if "categories" in column else number

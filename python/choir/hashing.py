@@ -32,6 +32,11 @@ def hashed_id(text: str, column: Mapping[str, Any]) -> int:
     return low + _hash(text.encode(), int(column["max"]) - low + 1) if text else 0
 
 
+def folded_id(text: str) -> str:
+    """Returns the spelling that a schema with `foldIds: true` hashes: 77 for 77.0, and words with single spaces."""
+    return re.sub(r"^(-?[0-9]+)\.0+$", r"\1", re.sub(f"[{_BLANKS}]+", " ", tidy(text)))
+
+
 def text_ids(text: str, column: Mapping[str, Any]) -> list[int]:
     """Returns the ids of a text's first n-grams, and zeros up to the column's length."""
     seed = int(column.get("seed", 0)).to_bytes(8, "little")

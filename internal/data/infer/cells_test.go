@@ -45,7 +45,7 @@ func TestErrorCellsAreMissingAndCounted(t *testing.T) {
 
 func TestNumberFormatsArePerColumn(t *testing.T) {
 	text := datatest.MakeCSV("weight,price,bought", 200, func(i int, r *rand.Rand) []any {
-		return []any{fmt.Sprintf("%d.5", 2+i%30), fmt.Sprintf(`"%d,90 €"`, 3+i%40), r.IntN(2) == 0}
+		return []any{fmt.Sprintf("%d.5", 2+i%30), fmt.Sprintf("%d,90 €", 3+i%40), r.IntN(2) == 0}
 	})
 	d := datatest.DraftFor(t, text, infer.DraftOptions{Label: "bought"})
 	for _, how := range []readers.CSV{d.How, {Numbers: "1249,5"}, {Numbers: "1249.5"},
@@ -59,7 +59,7 @@ func TestNumberFormatsArePerColumn(t *testing.T) {
 }
 
 func TestUnreadableNumbersStopOnlyADraftThatNeedsThem(t *testing.T) {
-	for _, prices := range [][]string{{`"1,249"`, `"2,500"`}, {"$5", "6 €"}} {
+	for _, prices := range [][]string{{"1,249", "2,500"}, {"$5", "6 €"}} {
 		text := datatest.MakeCSV("day,item,quantity,price", 600, func(i int, r *rand.Rand) []any {
 			day := time.Date(2026, 1, 1+i/6, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
 			return []any{day, []string{"rye", "tart"}[i%2], 1 + r.IntN(20), prices[r.IntN(2)]}
