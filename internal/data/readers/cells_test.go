@@ -60,7 +60,7 @@ func TestSchemasWithoutPercentKeepTheirScale(t *testing.T) {
 func TestASecondSheetIsNoUnknownFileType(t *testing.T) {
 	s := cellSchema(t, "", `{"name":"x","kind":"boolean"}`)
 	_, err := datatest.RowsOf(bytes.NewReader(sample(t, "sheets.xlsx")), s, readers.CSV{})
-	if err == nil || errors.Is(err, validate.ErrOtherFile) {
+	if !errors.Is(err, validate.ErrSheet) || errors.Is(err, validate.ErrOtherFile) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -34,6 +34,9 @@ var ErrEncoding = errors.New("the text is not UTF-8")
 // as rows. Those errors include advice on what to do.
 var ErrOtherFile = errors.New("the file type is not supported")
 
+// ErrSheet is wrapped by errors about which sheet of a valid workbook to read.
+var ErrSheet = errors.New("no sheet is chosen")
+
 // ErrOtherRows is wrapped by the error about a batch prediction file that lacks inputs of the model,
 // if the AsIs option could accept it.
 var ErrOtherRows = errors.New("the file lacks input columns of the model")

@@ -47,6 +47,7 @@ var namedErrors = []struct {
 	{"LABEL_WORDS", validate.ErrLabelWords},
 	{"ENCODING", validate.ErrEncoding},
 	{"OTHER_FILE", validate.ErrOtherFile},
+	{"WHICH_SHEET", validate.ErrSheet},
 	{"UNKNOWN_COLUMN", validate.ErrUnknownColumn},
 	{"NEW_ID", schemas.ErrNewID},
 	{"OVERLAP", store.ErrOverlap},

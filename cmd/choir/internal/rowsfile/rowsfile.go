@@ -100,6 +100,7 @@ var hints = []struct {
 	{infer.ErrLabel, "choose the column to predict with --label COLUMN"},
 	{validate.ErrOtherFile,
 		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},
+	{validate.ErrSheet, "choose the sheet with --sheet NAME"},
 	{validate.ErrUnknownColumn, "if this is another name for a column in the schema, add it to that " +
 		"column's aliases; otherwise list it under ignore in the schema"},
 }

@@ -4,7 +4,6 @@
 package grid
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -65,9 +64,6 @@ const MaxRow = 1 << 20
 
 // ErrLongRow is the error for a row of more than MaxRow bytes.
 var ErrLongRow = fmt.Errorf("a row is longer than %d bytes", MaxRow)
-
-// ErrSheet is wrapped by errors about which sheet of a valid workbook to read.
-var ErrSheet = errors.New("no sheet is chosen")
 
 // Float returns the cell for a floating-point number of the given bit size, using the shortest text
 // that round-trips. NaN becomes a missing value.

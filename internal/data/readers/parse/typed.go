@@ -280,7 +280,7 @@ func (r *typedRows) read(row *typedRow) error {
 
 func (r *typedRows) wrapError(err error) error {
 	err = fmt.Errorf("%s: %w", r.name, err)
-	if errors.Is(err, grid.ErrSheet) {
+	if errors.Is(err, validate.ErrSheet) {
 		return err
 	}
 	return usererr.WithKind(err, validate.ErrOtherFile)

@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/readers/grid"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 )
 
@@ -236,7 +237,7 @@ func (r *Reader) choose(name string) (sheet, error) {
 }
 
 func sheetError(format string, args ...any) error {
-	return usererr.WithKind(fmt.Errorf(format, args...), grid.ErrSheet)
+	return usererr.WithKind(fmt.Errorf(format, args...), validate.ErrSheet)
 }
 
 func (r *Reader) hasValues(s sheet) (bool, error) {
