@@ -46,17 +46,18 @@ type Draft struct {
 	Warnings []string // warnings that the user should read before using the schema
 	Remarks  []string // notes for the terminal only; they may quote values that the schema omits
 
+	Questions []Question // what the user must answer before using the schema
+
 	// [FromReader] and [FromFile] only suggest the key and the owner column, and either may be empty.
 	// `Key` lists the columns that seem to identify a row. `Owner` is an ignored column that seems to
 	// identify the row's customer.
 	Key   []string
 	Owner string
 
-	local        []string          // see LocalColumns
-	allLabels    []string          // see WithAllLabels
-	inherited    []string          // see inherits
-	numbers      []string          // the candidates for History.Number, best first
-	leakWarnings map[string]string // the entries of Warnings that Exclude withdraws, by column
+	local     []string // see LocalColumns
+	allLabels []string // see WithAllLabels
+	inherited []string // see inherits
+	numbers   []string // the candidates for History.Number, best first
 }
 
 // DraftOptions holds the caller's options for inferring a schema.
@@ -144,10 +145,11 @@ type drafter struct {
 	partial     bool  // whether the rows are those of one of several files
 	fileEnds    []int // for pooled rows, the number of rows up to the end of each file
 	inherits    inheritance
-	remarked    []string // see collection.remarked
-	hasKinds    bool     // whether inferEachKind has succeeded
-	warnings    []string // warnings about the label
-	separator   rune     // 0 for JSON
+	remarked    []string   // see collection.remarked
+	hasKinds    bool       // whether inferEachKind has succeeded
+	warnings    []string   // warnings about the label
+	questions   []Question // questions about the label
+	separator   rune       // 0 for JSON
 	columns     []*profile
 	byName      map[string]int
 	rows        int
@@ -209,7 +211,7 @@ func (d *drafter) draft() (*Draft, error) {
 	}
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
 		Grow: true, FoldIDs: true}, Rows: d.rows, Skipped: d.skipped, How: d.how,
-		Notes: map[string]string{}, Warnings: d.warnings}
+		Notes: map[string]string{}, Warnings: d.warnings, Questions: d.questions}
 	for _, p := range d.columns {
 		if p != label && d.options.Label == "" && label.event == 0 && p.canBeLabel(d.rows) {
 			out.Labels = append(out.Labels, p.name)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 )
 
@@ -13,12 +14,12 @@ const (
 	// Ignore an id column that explains less than this fraction of the label's variance, because it
 	// would only cause overfitting.
 	minExplained = .02
-	// In classification, warn of label leakage if a column explains more than this fraction of the
+	// In classification, suspect label leakage if a column explains more than this fraction of the
 	// label's variance.
 	leakShare = .7
-	// In regression, warn of label leakage only above this fraction. It is higher than in
+	// In regression, suspect label leakage only above this fraction. It is higher than in
 	// classification, because strong predictors are often legitimate.
-	leakShareOfRank = .95
+	leakShareOfRank = .99
 )
 
 // rowsPerID is the minimum average number of rows per id for an id column to be a useful feature.
@@ -28,12 +29,6 @@ const rowsPerID = 3
 func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 	if label.column.Kind == schemas.Text {
 		return d.chooseTextInputs(label, out)
-	}
-	if label.column.Kind == schemas.ID {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: the label has more than %d "+
-			"distinct values, which only a recommender can predict; add customer and time columns to "+
-			"train a recommender, or merge the values into fewer classes",
-			label.name, schemas.MaxCategories))
 	}
 	target, when := newTarget(label), d.timeColumn()
 	if group := d.groupColumn(); group != nil {
@@ -63,8 +58,8 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 				return err
 			}
 		}
-		if p.ignored == "" {
-			p.warnOfLeak(p.score, label, out)
+		if p.ignored == "" && !p.kept {
+			p.askAboutLeak(p.score, label, out)
 		}
 	}
 	bare := !slices.ContainsFunc(others,
@@ -93,7 +88,20 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 	if when != nil {
 		d.addTimeParts(when, out)
 	}
+	if label.column.Kind == schemas.ID && !hasSequence(out.Schema) {
+		out.Questions = append(out.Questions, Question{Column: label.name,
+			Finding: fmt.Sprintf("the label has more than %d distinct values, so it cannot be predicted "+
+				"as a class", schemas.MaxCategories),
+			Hint: "if it is a number, pass " + dialects.FlagText("kind", label.name+"=numeric") +
+				", and --pending VALUE for each remark; if it names purchased items, pass --baskets"})
+	}
 	return nil
+}
+
+// hasSequence reports whether a schema has a list of ids, from which a model can recommend.
+func hasSequence(s *schemas.Schema) bool {
+	return slices.ContainsFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Sequence })
 }
 
 // hasPhrases reports whether a column that seemed to hold ids holds short texts instead. The main
@@ -140,20 +148,14 @@ func (p *profile) choose(explained float64, enough bool) {
 	}
 }
 
-// warnOfLeak warns of label leakage if the column predicts the label well on its own.
-func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
+// askAboutLeak asks about a column that predicts the label well on its own.
+func (p *profile) askAboutLeak(explained float64, label *profile, out *Draft) {
 	if explained < leakShare ||
 		label.column.Kind == schemas.Numeric && explained < leakShareOfRank {
 		return
 	}
-	text := fmt.Sprintf("possible label leakage: this column alone explains %.0f %% of the label's "+
-		"variation; ignore the column unless its value is known at prediction time", 100*explained)
-	out.Notes[p.name] = "warning: " + text
-	if out.leakWarnings == nil {
-		out.leakWarnings = map[string]string{}
-	}
-	out.leakWarnings[p.name] = fmt.Sprintf("column %s: %s", p.name, text)
-	out.Warnings = append(out.Warnings, out.leakWarnings[p.name])
+	out.Questions = append(out.Questions, LeakQuestion(p.name, fmt.Sprintf("possible label leakage: "+
+		"this column alone explains %.0f %% of the label's variation", 100*explained)))
 }
 
 // addTimeParts adds derived columns for the time components (hour, weekday, month) that vary in the

@@ -70,6 +70,9 @@ type collection struct {
 	events      bool   // whether the files are an event log
 	eventRemark string // says how to draft an event log, if the files may be one
 
+	nonePending bool // whether the caller has said that no value of the label is pending
+	noDelay     bool // whether the caller has said that all labels are final
+
 	guessesYes bool          // whether the caller has named no positive value
 	step       time.Duration // the step of the time series that setHistory found, or 0
 }
@@ -99,6 +102,14 @@ func newCollection(f readers.Format, files []File, options JointOptions) *collec
 		anyTime: options.AnyTime, forecast: options.Forecast, described: options.Summaries}
 	if c.choices.Step != "" && c.choices.Horizon == "" {
 		c.choices.Horizon = "1"
+	}
+	if slices.Equal(c.choices.Pending, []string{None}) {
+		c.nonePending = true
+		c.choices.Pending = nil
+	}
+	if IsNoDelay(c.choices.LabelDelay) {
+		c.noDelay = true
+		c.choices.LabelDelay = ""
 	}
 	for _, file := range files {
 		c.files = append(c.files,
@@ -167,12 +178,16 @@ func (c *collection) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	unseen, err := c.unseenPending(c.column(out.Schema.Label))
-	if err != nil {
+	if err := c.checkPendingValues(out.Schema.LabelColumn()); err != nil {
 		return nil, err
 	}
+	c.askAboutOpenRows(all, out)
+	if c.files[0].how.AsIs {
+		out.Questions = slices.DeleteFunc(out.Questions,
+			func(q Question) bool { return q.Flag == "as-is" })
+	}
 	c.openCategories(out.Schema)
-	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, unseen, out.Warnings)
+	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, out.Warnings)
 	out.Remarks = append(out.Remarks, named(c.eventRemark)...)
 	c.skipUndated(out.Schema)
 	c.markUnlabelled(out.Schema)
@@ -216,7 +231,7 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 			return nil, nil, err
 		}
 	}
-	label, warnings, err := c.label()
+	label, questions, err := c.label()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -233,7 +248,10 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 	}
 	c.addAliases(out)
 	out.How = readers.CSV{}
-	out.Warnings = slices.Concat(warnings, c.differenceWarnings(out.Schema), out.Warnings)
+	out.Warnings = slices.Concat(c.differenceWarnings(out.Schema), out.Warnings)
+	if !out.Schema.Baskets && !hasSequence(out.Schema) { // each shop may have its own items
+		out.Questions = append(out.Questions, questions...)
+	}
 	return all, out, nil
 }
 

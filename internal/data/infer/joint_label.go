@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"choir.example/internal/config/nearest"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 )
 
 // label returns the label column and sets each file's positive class.
-func (c *collection) label() (label *sharedColumn, warnings []string, err error) {
+func (c *collection) label() (label *sharedColumn, questions []Question, err error) {
 	if label, err = c.findLabel(); err != nil {
 		return nil, nil, err
 	}
@@ -52,8 +53,8 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 		return label, nil, nil
 	}
 	if positive == "" {
-		warnings, err = c.compareLabels(label)
-		return label, warnings, err
+		questions, err = c.compareLabels(label)
+		return label, questions, err
 	}
 	return label, nil, c.givePositive(label, positive)
 }
@@ -153,9 +154,9 @@ func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	return nil
 }
 
-// compareLabels returns an error if the label has different kinds in two files, and a warning if
+// compareLabels returns an error if the label has different kinds in two files, and a question if
 // two files have no class in common.
-func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err error) {
+func (c *collection) compareLabels(label *sharedColumn) (questions []Question, err error) {
 	if label.every((*profile).isBoolean) {
 		return nil, nil
 	}
@@ -174,32 +175,37 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 				return nil, usererr.WithKind(fmt.Errorf("%s: column %s contains text, but is numeric in %s",
 					there, b.name, here), validate.ErrMissingWord)
 			case i < j && !a.fits(schemas.Numeric) && len(a.words) > 1 && len(b.words) > 1 &&
-				warnings == nil && !slices.ContainsFunc(a.nonNullWords(), known):
-				warnings = append(warnings, fmt.Sprintf("column %s: %s and %s have no class in common; if "+
-					"the files name the same classes differently, use the same names in both files",
-					label.name, here, there))
+				questions == nil && !slices.ContainsFunc(a.nonNullWords(), known):
+				questions = append(questions, Question{Flag: "as-is", Column: label.name,
+					Finding: fmt.Sprintf("%s and %s have no class in common", here, there),
+					Hint: "use the same names in both files, or list each file's word for yes in " +
+						"--positive; if the classes differ, pass --as-is"})
 			}
 		}
 	}
-	return warnings, nil
+	return questions, nil
 }
 
-// unseenPending warns of the values of --pending that no file has.
-func (c *collection) unseenPending(label *sharedColumn) (warnings []string, err error) {
+// checkPendingValues returns an error if a value of --pending seems to be mistyped. Any other value
+// that no file has may occur in later files.
+func (c *collection) checkPendingValues(label *schemas.Column) error {
+	column := c.column(label.Name)
 	for _, value := range c.choices.Pending {
-		if slices.ContainsFunc(label.in, func(p *profile) bool {
+		if slices.ContainsFunc(column.in, func(p *profile) bool {
 			return schemas.Lists(slices.Collect(maps.Keys(p.pendingRows)), value) || p.hasWord(value) != ""
 		}) {
 			continue
 		}
-		text := fmt.Sprintf("column %s: no row has the --pending value %q", label.name, value)
-		if first, _, isList := strings.Cut(value, ","); isList && label.in[0].hasWord(first) != "" {
-			return nil, usererr.Usage(text, "repeat --pending for each value")
+		text := fmt.Sprintf("column %s: no row has the --pending value %q", label.Name, value)
+		if first, _, isList := strings.Cut(value, ","); isList && column.all.hasWord(first) != "" {
+			return usererr.Usage(text, "repeat --pending for each value")
 		}
-		if near := nearest.Word(value, label.in[0].nonNullWords()); near != "" {
-			text += fmt.Sprintf("; did you mean %q?", near)
+		others := slices.DeleteFunc(column.all.nonNullWords(),
+			func(word string) bool { return schemas.Lists(label.OneOf, word) })
+		if near := nearest.Word(value, others); near != "" && !column.all.numbers {
+			return usererr.Usage(text, "pass "+dialects.FlagText("pending", near)+
+				" if you mean that value, and otherwise omit it")
 		}
-		warnings = append(warnings, text)
 	}
-	return warnings, nil
+	return nil
 }

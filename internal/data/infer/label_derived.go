@@ -32,9 +32,6 @@ func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
 	case positive != "" && (!p.isBinaryWith(positive) || len(p.nonNullWords()) == 2 && p.isStatus()):
 		err = d.asOneOf(p, positive)
 	case d.isOneValueOrEmpty(p) && p.pending == nil:
-		d.warn(p, fmt.Sprintf("the label is either %s or empty, so an empty cell counts as false; if "+
-			"it means that the outcome is not known, export the negative rows too",
-			schemas.Quoted(p.nonNullWords()[0])))
 		err = d.asCondition(p, schemas.Column{Filled: true})
 	case positive == "" && (p.kind == duration || p.kind == "" && (p.isDurations() || p.isShortClock())):
 		p.asDuration()
@@ -176,8 +173,10 @@ func (d *drafter) limitNegatives(p *profile, r durationRange, values int) {
 		d.warn(p, fmt.Sprintf("the duration is negative in %s; training treats it as 0",
 			format.Count(r.negative, "row")))
 	} else if r.negative > 0 {
-		d.warn(p, fmt.Sprintf("the duration is negative in %d of %d rows, so the model may predict "+
-			"negative values; unless that is intended, check its start and its end", r.negative, values))
+		d.questions = append(d.questions, Question{Flag: "as-is", Column: p.name,
+			Finding: fmt.Sprintf("the duration is negative in %d of %d rows", r.negative, values),
+			Hint: "check its start, which --since names, and its end; if the model should predict " +
+				"negative values, pass --as-is"})
 	}
 	p.setElapsedRange(r.low, r.high)
 }

@@ -3,7 +3,6 @@ package rowsfile
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -98,14 +97,15 @@ type SchemaSource struct {
 	NoCustomers bool
 
 	Open     []string // files of open rows, for CheckLeakage
-	keepLate bool     // CheckLeakage only warns
+	keepLate bool     // CheckLeakage excludes nothing
 
 	// Review, if not nil, is called before the table of columns is shown and the schema becomes
 	// text. The shops have their format options by then. It may change an inferred draft.
 	Review func(SchemaSource, *cli.Terminal, *infer.Draft, []shopsfile.Shop) (*leakage.Report, error)
 	// Show, if not nil, receives the table of columns, which otherwise goes to standard error.
 	Show      func(*columntable.Table) error
-	summaries *[]infer.Summary // see infer.JointOptions
+	summaries *[]infer.Summary  // see infer.JointOptions
+	questions *[]infer.Question // if not nil, receives the draft's questions, which then stop nothing
 }
 
 // WriteSchema writes the schema that choir try drafts, or a copy of the user's, to the directory.
@@ -121,10 +121,6 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	}
 	from.Review = SchemaSource.reviewForReplay
 	d, err := DraftShared(t, []shopsfile.Shop{{File: from.File}}, from)
-	if errors.Is(err, leakage.ErrNoInputs) {
-		from.keepLate = true
-		return o.WriteSchema(t, from)
-	}
 	if err != nil {
 		return dialects.Options{}, err
 	}

@@ -45,6 +45,8 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 	try := func(c *Command) (stdout, stderr string) {
 		var out, errs strings.Builder
 		c.Files, c.Label, c.Out, c.Force = []string{"orders.csv"}, "rating", "out", true
+		c.Encoding = "windows-1252"
+		c.Keep = append(c.Keep, "kg")
 		if err := c.Run(t.Context(), &cli.Terminal{Out: &out, Err: &errs}); err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +105,7 @@ func draft(c *Command, t *cli.Terminal, shops []shopsfile.Shop) (*rowsfile.Share
 	return rowsfile.DraftShared(t, shops, c.source(t, rowsfile.NewOutput("shops", "out", "", false)))
 }
 
-func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {
+func TestAnExcludedOrKeptColumnNeedsNoFurtherAnswer(t *testing.T) {
 	t.Chdir(t.TempDir())
 	text := "kg,refund,returned\n"
 	for i := range 300 {
@@ -121,7 +123,7 @@ func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {
 		if err == nil {
 			_, err = draft(c, terminal, shops)
 		}
-		if err != nil || strings.Contains(stderr.String(), "possible label leakage") != (keep != nil) {
+		if err != nil || strings.Contains(stderr.String(), "possible label leakage") {
 			t.Errorf("--keep %v: %v\n%s", keep, err, &stderr)
 		}
 	}
@@ -150,6 +152,7 @@ func TestOnlyDatesThatOpenOrdersHaveBecomeInputs(t *testing.T) {
 	}
 	c := &Command{Files: []string{"a.csv", "b.csv"}, Label: "delivered_at"}
 	c.Since = "ordered_at"
+	c.LabelDelay = "0"
 	terminal := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 	shops, err := c.findShops(terminal)
 	if err != nil {
