@@ -25,9 +25,9 @@ func readNPZ(file *io.SectionReader, path string, o Options) (train, test *Examp
 	if o.Size != 0 {
 		return nil, nil, errors.New("data.size applies only to Parquet images; remove it")
 	}
-	r, err := zip.NewReader(file, file.Size())
+	r, err := grid.OpenZip(file)
 	if err != nil {
-		return nil, nil, grid.ErrDamaged
+		return nil, nil, err
 	}
 	z := &archive{files: r.File, size: file.Size()}
 	for _, f := range r.File {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"choir.example/internal/data/readers/grid"
 )
 
 // jsonArray streams the objects of a file that consists of one JSON array. It also handles a file
@@ -14,29 +16,39 @@ import (
 type jsonArray struct {
 	d      *json.Decoder
 	lines  *lineCounter
+	source *grid.Bounded
+	limit  int // maximum size of an element in bytes
 	began  bool
 	single bool
 }
 
+var errLongElement = errors.New("each element of the array must be one row; extract nested rows " +
+	"first, as in jq -c '.[].events[]'")
+
+func newJSONArray(text io.Reader, limit int, single bool) *jsonArray {
+	source := grid.NewBounded(text, limit+BufferSize, errLongElement)
+	lines := &lineCounter{r: source}
+	return &jsonArray{d: json.NewDecoder(lines), lines: lines, source: source, limit: limit,
+		began: single, single: single}
+}
+
 // openArray returns a jsonArray for text, or nil if text is neither an array nor a single
 // multi-line object.
-func openArray(text *bufio.Reader) *jsonArray {
+func openArray(text *bufio.Reader, limit int) *jsonArray {
 	head, _ := text.Peek(BufferSize)
 	for _, b := range head {
 		switch b {
 		case ' ', '\t', '\r', '\n':
 			continue
 		case '[':
-			lines := &lineCounter{r: text}
-			return &jsonArray{d: json.NewDecoder(lines), lines: lines}
+			return newJSONArray(text, limit, false)
 		case '{':
 			// Treat the file as a single multi-line object only if all of it is valid JSON.
 			// Otherwise read it as JSON Lines, so that a truncated first line is just one invalid
 			// row.
 			whole := bytes.TrimSpace(head)
 			if len(head) < BufferSize && bytes.ContainsRune(whole, '\n') && json.Valid(whole) {
-				lines := &lineCounter{r: text}
-				return &jsonArray{d: json.NewDecoder(lines), lines: lines, began: true, single: true}
+				return newJSONArray(text, limit, true)
 			}
 		}
 		return nil
@@ -46,6 +58,7 @@ func openArray(text *bufio.Reader) *jsonArray {
 
 // next returns the next object and the line on which it ends.
 func (a *jsonArray) next(name string) (line int, object []byte, err error) {
+	a.source.NextRecord()
 	if !a.began {
 		_, err = a.d.Token() // consume the array's opening bracket
 		a.began = true
@@ -67,11 +80,12 @@ func (a *jsonArray) next(name string) (line int, object []byte, err error) {
 		return line, nil, fmt.Errorf("%s:%d: the JSON array is truncated; its closing bracket is missing",
 			name, line)
 	}
+	if errors.Is(err, errLongElement) || len(text) > a.limit {
+		return line, nil, fmt.Errorf("%s:%d: the object is longer than %d bytes; %w", name, line, a.limit,
+			errLongElement)
+	}
 	if err != nil {
 		return line, nil, fmt.Errorf("%s:%d: invalid JSON: %w", name, line, err)
-	}
-	if len(text) > maxRow {
-		return line, nil, fmt.Errorf("%s:%d: the object is longer than %d bytes", name, line, maxRow)
 	}
 	return line, text, nil
 }

@@ -37,7 +37,8 @@ func (p Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineRea
 		return nil, err
 	}
 	f := &LineReader{rowReader: newRowReader(name, s, p), r: text, limit: rowLimit(s),
-		array: openArray(text), image: s.ImageInput(), columnOf: make(map[string]int, len(s.Columns))}
+		array: openArray(text, rowLimit(s)), image: s.ImageInput(),
+		columnOf: make(map[string]int, len(s.Columns))}
 	f.source = f
 	f.checker.Line = &f.Line
 	f.identifiers = newIdentifierReader(&f.fields, nil)

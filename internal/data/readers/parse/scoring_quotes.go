@@ -65,7 +65,7 @@ func (t *Table) recoverFromQuote(err error) error {
 	line, number := t.rewinder.cutLine()
 	t.before += number
 	t.Line = t.before
-	t.startRecords(t.rewinder, t.limit.limit)
+	t.startRecords(t.rewinder, t.quotes.maxField)
 	t.reportCells(strings.Split(line, string(t.Separator)))
 	return t.badRow(errQuote)
 }

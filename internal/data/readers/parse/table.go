@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 )
@@ -25,7 +26,7 @@ type Table struct {
 	Header    []string
 	before    int // number of lines above the header
 	Line      int // line on which the most recently read row starts
-	limit     *limitedReader
+	limit     *grid.Bounded
 	quotes    *bareQuotes
 	csv       *csv.Reader
 	head      []byte // the first complete lines, starting with the header
@@ -134,7 +135,7 @@ func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 // is the maximum size of a row in bytes.
 func (t *Table) startRecords(r io.Reader, limit int) {
 	t.quotes = newBareQuotes(r, t.Separator, limit)
-	t.limit = newLimit(t.quotes, limit)
+	t.limit = boundRows(t.quotes, limit)
 	var in io.Reader = t.limit
 	if !t.whole { // a posted row needs no large buffer
 		in = bufio.NewReaderSize(in, BufferSize)
@@ -257,7 +258,7 @@ func (t *Table) record() (fields []string, err error) {
 		t.Line, fields, err = t.typed.next(len(t.Header))
 		return fields, err
 	}
-	t.limit.reset()
+	t.limit.NextRecord()
 	if t.rewinder != nil {
 		t.rewinder.advance(t.csv.InputOffset())
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"choir.example/internal/data/readers/grid"
 )
 
 // bareQuotes is a reader that hides stray quotation marks from encoding/csv. That package rejects a
@@ -139,24 +141,9 @@ func (q *bareQuotes) restore(fields []string) {
 
 var errLongRow = errors.New("check for an unclosed quote")
 
-// limitedReader returns an error if a row is longer than `limit` bytes, so that an unclosed quote
-// cannot cause the whole file to be read into memory.
-type limitedReader struct {
-	r           io.Reader
-	limit, left int
-}
-
-func newLimit(r io.Reader, limit int) *limitedReader {
-	return &limitedReader{r, limit, limit + BufferSize}
-}
-
-func (l *limitedReader) reset() { l.left = l.limit + BufferSize }
-
-func (l *limitedReader) Read(b []byte) (int, error) {
-	if l.left <= 0 {
-		return 0, fmt.Errorf("a row is longer than %d bytes; %w", l.limit, errLongRow)
-	}
-	n, err := l.r.Read(b[:min(len(b), l.left)])
-	l.left -= n
-	return n, err
+// boundRows limits a row to `limit` bytes, so that an unclosed quote cannot cause the whole file to
+// be read into memory.
+func boundRows(r io.Reader, limit int) *grid.Bounded {
+	return grid.NewBounded(r, limit+BufferSize,
+		fmt.Errorf("a row is longer than %d bytes; %w", limit, errLongRow))
 }

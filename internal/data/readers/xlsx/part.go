@@ -17,7 +17,7 @@ import (
 
 // part reads one XML file (a part) of the workbook's zip archive, token by token.
 type part struct {
-	limit io.LimitedReader // limits the size of a single XML token
+	limit *grid.Bounded // limits the size of a single XML token
 	xml   *xml.Decoder
 	depth int
 
@@ -41,8 +41,8 @@ func (r *Reader) open(name string) (*part, error) {
 	if err != nil {
 		return nil, damaged(err)
 	}
-	p := &part{limit: io.LimitedReader{R: in}}
-	p.xml = xml.NewDecoder(bufio.NewReader(&p.limit))
+	p := &part{limit: grid.NewBounded(in, grid.MaxRow, grid.ErrLongRow)}
+	p.xml = xml.NewDecoder(bufio.NewReader(p.limit))
 	return p, nil
 }
 
@@ -60,10 +60,11 @@ func ended(err error) error {
 // next reads the next token. It returns io.EOF only after all elements are closed and the checksum
 // has been verified.
 func (p *part) next() error {
-	p.start, p.end, p.attrs, p.text, p.limit.N = "", "", nil, nil, grid.MaxRow
+	p.start, p.end, p.attrs, p.text = "", "", nil, nil
+	p.limit.NextRecord()
 	token, err := p.xml.RawToken()
 	switch {
-	case p.limit.N == 0:
+	case errors.Is(err, grid.ErrLongRow):
 		return grid.ErrLongRow
 	case errors.Is(err, io.EOF) && p.depth == 0:
 		return io.EOF
@@ -94,23 +95,36 @@ func (p *part) attr(name string) string {
 	return ""
 }
 
+// Limits of one metadata file. Excel allows 65,490 cell styles, each with a few elements.
+const (
+	maxPartBytes    = 64 << 20
+	maxPartElements = 1 << 20
+)
+
 // each reads a metadata file of the workbook, such as the styles or the list of sheets, and calls
 // the callback for every XML token.
 func (r *Reader) each(name string, see func(*part)) error {
+	const tooLarge = "the workbook's part %.80q has more than %d %s; copy the values to a new " +
+		"workbook, or save them as CSV UTF-8"
 	// Callers keep data from this XML file in memory, but never more than the size of the file.
-	// Limiting the file's size therefore limits memory use.
-	if f := r.parts[name]; f != nil && f.UncompressedSize64 > uint64(r.file.Room.Bytes()) {
-		return fmt.Errorf("the workbook's part %.80q needs more memory than the reader's limit of %d "+
-			"MiB; copy the values to a new workbook, or save them as CSV UTF-8",
-			name, r.file.Room.Bytes()>>20)
+	limit := min(r.file.Room.Bytes(), maxPartBytes)
+	if f := r.parts[name]; f != nil && f.UncompressedSize64 > uint64(limit) {
+		return fmt.Errorf(tooLarge, name, limit>>20, "MiB")
 	}
 	p, err := r.open(name)
-	for err == nil {
-		if err = p.next(); err == nil {
-			see(p)
-		}
+	if err != nil {
+		return err
 	}
-	return ended(err)
+	for elements := 0; elements <= maxPartElements; {
+		if err := p.next(); err != nil {
+			return ended(err)
+		}
+		if p.start != "" {
+			elements++
+		}
+		see(p)
+	}
+	return fmt.Errorf(tooLarge, name, maxPartElements, "elements")
 }
 
 // content reads to the end of the XML element that has just started, such as a cell. It returns the

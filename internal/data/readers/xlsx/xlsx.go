@@ -11,8 +11,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"math"
 	"path"
 	"slices"
 	"strings"
@@ -84,31 +82,15 @@ func (r *Reader) Close() { r.shared.close() }
 
 // list reads the zip archive's central directory.
 func (r *Reader) list() error {
-	directory := &meteredReader{r.file, 1 << 20} // 1 MiB is enough for thousands of entries
-	archive, err := zip.NewReader(directory, r.file.Size())
-	// ErrInsecurePath can be ignored, because nothing is extracted to disk.
-	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
-		return grid.ErrDamaged
+	archive, err := grid.OpenZip(r.file.SectionReader)
+	if err != nil {
+		return err
 	}
-	directory.left = math.MaxInt64
 	r.parts = map[string]*zip.File{}
 	for _, f := range archive.File {
 		r.parts[strings.ToLower(strings.ReplaceAll(f.Name, `\`, "/"))] = f
 	}
 	return nil
-}
-
-// meteredReader is an io.ReaderAt that fails once a byte budget is used up.
-type meteredReader struct {
-	r    io.ReaderAt
-	left int64
-}
-
-func (r *meteredReader) ReadAt(b []byte, at int64) (int, error) {
-	if r.left -= int64(len(b)); r.left < 0 {
-		return 0, grid.ErrDamaged
-	}
-	return r.r.ReadAt(b, at)
 }
 
 var errNoWorkbook = errors.New("the file is a zip archive but not an .xlsx workbook; extract it, " +
