@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"choir.example/internal/platform/sockets"
 	"choir.example/internal/reasons"
 )
 
@@ -22,7 +23,7 @@ func openHealth(address string) (net.Listener, error) {
 		return nil, fmt.Errorf("listen for health and metrics on %s (is the port in use?): %w", address,
 			err)
 	}
-	return l, nil
+	return sockets.Bound(l), nil
 }
 
 // serveHealth serves /healthz, /readyz and /metrics on l until ctx is cancelled.
@@ -39,7 +40,7 @@ func (c *Coordinator) serveHealth(ctx context.Context, l net.Listener) {
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(c.metrics.registry, promhttp.HandlerOpts{}))
 	server := &http.Server{Handler: loopbackOnly(mux), ReadHeaderTimeout: 5 * time.Second,
-		IdleTimeout: time.Minute}
+		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"choir.example/internal/platform/sockets"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/inference"
 	"choir.example/privacy/seal"
@@ -55,7 +56,8 @@ func listenHealth(address string, mux *http.ServeMux) (*health, error) {
 		}
 		mux.ServeHTTP(w, r)
 	})
-	return &health{l, &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second}}, nil
+	server := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10}
+	return &health{sockets.Bound(l), server}, nil
 }
 
 func (h *health) start(log *slog.Logger) (stop func()) {

@@ -1,10 +1,6 @@
 package cluster
 
-import (
-	"net"
-
-	"choir.example/internal/platform/sockets"
-)
+import "net"
 
 // throttledConn limits how many TLS handshakes use the CPU at once, so that thousands of handshakes
 // do not starve Raft and RPCs. A handshake acquires a shared semaphore when data arrives, and
@@ -45,10 +41,4 @@ func (c *throttledConn) yield() {
 func (c *throttledConn) end() {
 	c.yield()
 	c.cpuSlots = nil
-}
-
-// handshakeLimit returns the maximum number of concurrent TLS handshakes. The limit is high so that
-// many nodes can reconnect at once, but it is at most half of the process's open file limit.
-func handshakeLimit() int {
-	return int(min(sockets.Limit()/2, 8192))
 }

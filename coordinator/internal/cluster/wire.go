@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,15 +57,15 @@ type Wire struct {
 	queues        map[string]*connQueue
 	wg            sync.WaitGroup
 	killed        chan struct{} // closed by Kill
-	// maxHandshakes is the maximum number of concurrent handshakes. At the limit, a new handshake
-	// closes the oldest one, so that stalled clients cannot block the port.
-	maxHandshakes int
+	// maxAnonymous is the maximum number of accepted connections that have shown no certificate.
+	maxAnonymous int
 	// cpuSlots is a semaphore that limits how many TLS handshakes use the CPU at once.
 	cpuSlots chan struct{}
 
-	mu      sync.Mutex // guards the fields below
-	conns   map[*trackedConn]bool
-	waiting []*trackedConn // connections with a handshake in progress, oldest first
+	mu    sync.Mutex // guards the fields below
+	conns map[*trackedConn]bool
+	// callers holds each caller's accepted connections, oldest first. See connections.go.
+	callers map[caller][]*trackedConn
 	dead    bool
 }
 
@@ -81,7 +80,8 @@ func (w *Wire) Prepare() {
 	w.conns = map[*trackedConn]bool{}
 	w.killed = make(chan struct{})
 	w.cpuSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
-	w.maxHandshakes = handshakeLimit()
+	w.callers = map[caller][]*trackedConn{}
+	w.maxAnonymous = anonymousLimit()
 	w.queues = map[string]*connQueue{}
 	for _, proto := range Protocols() {
 		w.queues[proto] = &connQueue{address: w.Address, conns: make(chan net.Conn),
@@ -118,32 +118,9 @@ func (w *Wire) accept() {
 		if err != nil {
 			return
 		}
-		w.beginHandshake(tracked)
+		w.countFor(tracked, caller{})
 		w.wg.Go(func() { w.handshake(tracked) })
 	}
-}
-
-// beginHandshake records a new handshake. If too many are in progress, it closes the oldest so that
-// new clients can still connect.
-func (w *Wire) beginHandshake(t *trackedConn) {
-	w.mu.Lock()
-	w.waiting = append(w.waiting, t)
-	var oldest *trackedConn
-	if len(w.waiting) > w.maxHandshakes {
-		oldest = w.waiting[0]
-		w.waiting = w.waiting[1:]
-	}
-	w.mu.Unlock()
-	if oldest != nil {
-		_ = oldest.Close()
-	}
-}
-
-// endHandshake records the end of a handshake.
-func (w *Wire) endHandshake(t *trackedConn) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.waiting = slices.DeleteFunc(w.waiting, func(o *trackedConn) bool { return o == t })
 }
 
 // handshake completes the TLS handshake of an incoming connection. It then passes the connection to
@@ -155,7 +132,6 @@ func (w *Wire) handshake(conn *trackedConn) {
 	tc := tls.Server(&rpc.RecordBatcher{Conn: turns}, w.ServerTLS)
 	err := tc.HandshakeContext(ctx)
 	turns.end()
-	w.endHandshake(conn)
 	if err != nil {
 		w.CountRefused()
 		w.Log.Debug("TLS handshake failed", "from", conn.RemoteAddr().String(), "error", err)
@@ -169,6 +145,9 @@ func (w *Wire) handshake(conn *trackedConn) {
 		id, _ = w.Identify(tc.ConnectionState())
 	}
 	conn.setPeer(id)
+	if id.Role != seal.RoleNone {
+		w.countFor(conn, caller{id.Role, id.Name})
+	}
 	// Check that the caller's role may use this protocol. gRPC connections are exempt, because each
 	// gRPC call is authorised separately.
 	if proto != ProtoGRPC {
@@ -211,6 +190,8 @@ type trackedConn struct {
 	// announced is true if this connection was reported to NodeConnected, so that Close must report
 	// the disconnection too. It is guarded by wire.mu.
 	announced bool
+	// caller is the key under which wire.callers lists the connection. It is guarded by wire.mu.
+	caller caller
 }
 
 // setPeer records the peer's identity. It does nothing for a peer without a certificate.
@@ -258,6 +239,7 @@ func (t *trackedConn) Close() error {
 	announced := t.announced
 	t.announced = false
 	delete(t.wire.conns, t)
+	t.wire.uncount(t)
 	t.wire.mu.Unlock()
 	if announced {
 		t.wire.NodeConnected(t.peer.Load().Name, false)

@@ -238,7 +238,7 @@ func TestKillCutsAHandshake(t *testing.T) {
 	}
 	defer raw.Close()
 	fixture.Eventually(t, "accepted",
-		func() bool { ada.mu.Lock(); defer ada.mu.Unlock(); return len(ada.waiting) == 1 })
+		func() bool { ada.mu.Lock(); defer ada.mu.Unlock(); return len(ada.callers) == 1 })
 	ada.Kill()
 	if _, err := raw.Read(make([]byte, 1)); err == nil {
 		t.Error("a silent caller got an answer")
@@ -250,9 +250,9 @@ func TestIdleCallersDoNotBlockTheDoor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "ada", "bob")
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")
-	ada.maxHandshakes = 128
+	ada.maxAnonymous = 128
 	ada.Start()
-	for range ada.maxHandshakes + 20 {
+	for range ada.maxAnonymous + 20 {
 		raw, err := net.Dial("tcp", s.address("ada"))
 		if err != nil {
 			t.Fatal(err)

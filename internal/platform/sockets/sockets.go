@@ -1,5 +1,5 @@
 // Package sockets hides the differences between Unix and Windows sockets: their error codes, and
-// the number of sockets that a process may open.
+// the number of sockets that a process may open. It also bounds the connections of a port.
 package sockets
 
 import "errors"

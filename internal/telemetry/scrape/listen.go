@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/platform/sockets"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -89,6 +90,7 @@ func Listen(
 	if err != nil {
 		return nil, fmt.Errorf("listen for metrics on %s (is the port in use?): %w", c.Listen, err)
 	}
+	l = sockets.Bound(l)
 	if config != nil {
 		l = tls.NewListener(l, config)
 	}

@@ -15,6 +15,9 @@ import (
 // MaxBody is the maximum size of a request's body in bytes, both as received and decompressed.
 const MaxBody = 8 << 20
 
+// maxHeaderBytes is the maximum size of a request's URL and headers.
+const maxHeaderBytes = 64 << 10
+
 // bodyPool holds reusable buffers for request bodies. Buffers larger than maxPooledBody are not
 // reused.
 var bodyPool = sync.Pool{New: func() any { return new(bytes.Buffer) }}

@@ -28,6 +28,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/memo"
+	"choir.example/internal/platform/sockets"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -159,7 +160,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s.token = token(own)
 	s.AcceptToken(httptoken.Former(cfg.Dir, own))
 	s.http = &http.Server{Handler: s.handler(), ReadHeaderTimeout: 5 * time.Second,
-		ReadTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute}
+		ReadTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaderBytes}
 	if cfg.Certificate != "" {
 		pair, err := tls.LoadX509KeyPair(cfg.Certificate, cfg.Key)
 		if err != nil {
@@ -174,6 +175,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for predictions on %s (is the port in use?): %w", cfg.HTTP, err)
 	}
+	s.listener = sockets.Bound(s.listener)
 	if cfg.GRPC != "" {
 		if s.grpc, err = s.listenGRPC(cfg.GRPC); err != nil {
 			return nil, errors.Join(err, s.listener.Close())
