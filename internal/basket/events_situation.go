@@ -39,8 +39,9 @@ func (x *eventLog) situationOf(q Query) situation {
 	if t.visit != noVisit {
 		t.setPast(&x.visits[t.visit], len(x.visits[t.visit].events))
 	}
-	for _, item := range q.With {
-		t.past = append(slices.Clip(t.past), event{item: item, kind: x.viewKind()})
+	t.past = slices.Clip(t.past) // appending must not write into the visit
+	for _, item := range q.With[max(len(q.With)-maxPast, 0):] {
+		t.past = append(t.past, event{item: item, kind: x.viewKind()})
 	}
 	t.past = t.past[max(len(t.past)-maxPast, 0):]
 	return t

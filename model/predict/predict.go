@@ -178,6 +178,10 @@ func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]schemas.
 		} else if column[i], err = asJSON(values[name]); err != nil {
 			return nil, fmt.Errorf("input %s: %w", name, err)
 		}
+		value := schemas.Values{Mixed: column[i : i+1]}
+		if err := predictor.CheckInput(r.model.Schema, name, &value); err != nil {
+			return nil, err
+		}
 	}
 	rows, err := r.model.Schema.ReadInputs(1, func(yield func(string, *schemas.Values) bool) {
 		for i, name := range names {

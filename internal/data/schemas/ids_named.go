@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-	"strings"
 
 	"choir.example/internal/encoding/jsonvalue"
 )
@@ -36,8 +35,7 @@ func (c *Column) idOf(text string) (float64, error) {
 	if !c.Hashed {
 		i := c.listed(text)
 		if i < 0 {
-			return 0, &unseenError{why: fmt.Sprintf("%s is not one of the column's %d ids", Quoted(text),
-				len(c.Categories)), instead: []float64{math.NaN()}, newID: true}
+			return 0, c.notListed(text)
 		}
 		return float64(i + 1), nil
 	}
@@ -47,6 +45,11 @@ func (c *Column) idOf(text string) (float64, error) {
 	}
 	high, _ := bits.Mul64(mix(h), uint64(c.Max-c.Min)+1)
 	return c.Min + float64(high), nil
+}
+
+func (c *Column) notListed(text string) error {
+	return &unseenError{why: fmt.Sprintf("%s is not one of the column's %d ids", Quoted(text),
+		len(c.Categories)), instead: []float64{math.NaN()}, newID: true}
 }
 
 // listed returns the index of text in the column's categories, or -1. "77.0" also matches "77".
@@ -128,13 +131,13 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	if !c.gathered() || !s.Columns[s.column(c.Of)].named() {
 		return v, nil
 	}
-	of, out := &s.Columns[s.column(c.Of)], &Values{}
+	of, out := itemFinder{label: &s.Columns[s.column(c.Of)]}, &Values{}
 	for k := range v.Len() {
 		if v.Mixed != nil && jsonvalue.MayBeRounded(v.Mixed[k]) ||
 			v.Numbers != nil && jsonvalue.IsInexactInteger(v.Numbers[k]) {
 			return nil, fmt.Errorf("row %d: input %s: an id %w", k+1, c.Name, errRounded)
 		}
-		names, err := v.names(k, of)
+		names, err := namesIn(ListIn(v, k), of.phrasesIn)
 		if err != nil {
 			return nil, fmt.Errorf("row %d: input %s: %w", k+1, c.Name, err)
 		}
@@ -150,17 +153,9 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 				unseen(c.Name, k, err.Error(), c.taken(nil))
 			}
 		}
-		out.Mixed = append(out.Mixed, ids)
+		out.Mixed = append(out.Mixed, slices.Clone(ids[max(len(ids)-c.Length, 0):]))
 	}
 	return out, nil
-}
-
-// names returns the string ids in row k, whose value is a list of ids or a single string. To
-// recognise ids that contain spaces, it looks them up in the id column `of`.
-func (v *Values) names(k int, of *Column) ([]string, error) {
-	return namesIn(ListIn(v, k), func(text string) phrases {
-		return of.phrases(func(name string) bool { return strings.Contains(text, name) })
-	})
 }
 
 // HashOwner returns the value that a hashed owner column stores for an id. The result is between 1

@@ -118,6 +118,9 @@ var ErrRequest = errors.New("invalid prediction request")
 // Predict returns the output tensors for a request and adds any warnings to w. It uses *logits as a
 // scratch buffer and may grow it; the result does not alias the buffer.
 func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Tensor, error) {
+	if err := q.checkLists(); err != nil {
+		return nil, usererr.WithKind(err, ErrRequest)
+	}
 	m := r.model
 	if schemas.HasTextLabel(m.Schema) {
 		return r.generate(q, w)

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"context"
 	"slices"
 
 	"choir.example/internal/basket"
@@ -16,16 +17,20 @@ type basketRanker struct {
 	lists    []itemList // nil if only the rows hold the request's items
 	released *schemas.Catalogue
 	shared   bool // whether the request asks for the federated model only
+	// cancelled returns an error once the client has left.
+	cancelled func() error
 }
 
 // ranker returns the predictor.Ranker for rows that histories.complete has prepared. It returns nil
 // unless the model is a basket recommender.
-func (r *release) ranker(rows []schemas.Row, lists []itemList, shared bool) predictor.Ranker {
+func (r *release) ranker(
+	ctx context.Context, rows []schemas.Row, lists []itemList, shared bool,
+) predictor.Ranker {
 	h := r.histories
 	if h == nil || h.baskets == nil || rows == nil {
 		return nil
 	}
-	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared}
+	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared, ctx.Err}
 }
 
 // usesLocalSales reports whether the model is a basket recommender that may use the node's own
@@ -57,6 +62,9 @@ func (r basketRanker) Rank(
 			r.mu.Unlock()
 			r.mu.Lock()
 		}
+		if err := r.cancelled(); err != nil {
+			return nil, err
+		}
 		query := s.Query
 		query.Session, query.Customer = p.at.Visitor(row)
 		query.Words, query.SharedOnly = p.at.Words(row), shared
@@ -87,8 +95,11 @@ func (p *purchases) addList(q *basket.Query, list itemList, c *schemas.Catalogue
 		return unknown
 	}
 	// The release may have read the first word of a new item's name as another item.
-	q.With = slices.DeleteFunc(slices.Clone(list.ids),
-		func(id int32) bool { return !slices.Contains(local, id) })
+	slices.Sort(local)
+	q.With = slices.DeleteFunc(slices.Clone(list.ids), func(id int32) bool {
+		_, found := slices.BinarySearch(local, id)
+		return !found
+	})
 	q.Exclude = append(local, q.Exclude...)
 	return nil
 }

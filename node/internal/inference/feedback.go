@@ -252,6 +252,9 @@ func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*predic
 	if !ok {
 		return nil, fmt.Errorf("model %q is not served by this node: %w", f.Model, errNoModel)
 	}
+	if err := checkTensors(len(f.Inputs), 0); err != nil {
+		return nil, err
+	}
 	all, warnings := s.withTableFormat(m, inputs{tensors: f.Inputs}), &predictor.Warnings{}
 	in := s.forRelease(m, all)
 	done, err := s.reserve(m, in)

@@ -60,28 +60,30 @@ func (s *Server) forecastExclusive(
 	if err := f.readQuery(r.URL.Query()); err != nil {
 		return nil, newRequestError(failedInputs, err)
 	}
-	s.scoring.Lock()
-	defer s.scoring.Unlock()
-	l, err := m.historyFeatures.lookup()
+	err := s.readBody(w, r, func(plans []byte) error {
+		return s.exclusively(r.Context(), func() error { return f.answer(r.Context(), plans) })
+	})
+	return &f.reply, err
+}
+
+func (f *forecaster) answer(ctx context.Context, plans []byte) error {
+	l, err := f.release.historyFeatures.lookup()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	t, err := l.Totals()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	active := t.Active(t.End() - 1)
 	if len(active) == 0 {
-		return nil, errNoTotals
+		return errNoTotals
 	}
 	f.recipe, f.table, f.grid = l.OfTotals, t.Table, l.OfTotals.NewGrid(t.Table, f.steps)
-	err = s.readBody(w, r, func(body []byte) error {
-		return newRequestError(failedInputs, f.readPlans(body))
-	})
-	if err != nil {
-		return nil, err
+	if err := f.readPlans(plans); err != nil {
+		return newRequestError(failedInputs, err)
 	}
-	return &f.reply, f.run(r.Context(), active)
+	return f.run(ctx, active)
 }
 
 func (f *forecaster) readQuery(query url.Values) error {

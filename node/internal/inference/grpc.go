@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
+	"choir.example/internal/platform/sockets"
 	"choir.example/proto/inference"
 
 	"google.golang.org/grpc"
@@ -33,6 +34,9 @@ type grpcServer struct {
 	remote   bool // reachable from other machines
 }
 
+// maxStreams is the number of concurrent calls on one connection. Clients queue further calls.
+const maxStreams = 256
+
 // listenGRPC opens the gRPC port.
 func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 	loopback, err := IsLoopbackAddress(address)
@@ -41,6 +45,7 @@ func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 	}
 	g := &grpcServer{Server: s, remote: !loopback}
 	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(s.bodies.maxMessageBytes()),
+		grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaderBytes),
 		grpc.UnaryInterceptor(g.admit)}
 	if s.http.TLSConfig != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(s.http.TLSConfig.Clone())))
@@ -51,6 +56,7 @@ func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 		return nil, fmt.Errorf("listen for predictions over gRPC on %s (is the port in use?): %w",
 			address, err)
 	}
+	g.listener = sockets.Bound(g.listener)
 	return g, nil
 }
 
@@ -189,6 +195,9 @@ func (g *grpcServer) ModelInfer(
 	defer g.inFlight.Add(-1)
 	start := time.Now()
 	answer, err := g.inferMessage(ctx, r)
+	if err != nil && ctx.Err() != nil { // a client that has left is no failure of the release
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
 	if err != nil {
 		if m := g.models()[r.ModelName]; m != nil {
 			g.stats.recordFailure(m)

@@ -140,6 +140,10 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 			return err
 		})
 	})
+	if err != nil && r.Context().Err() != nil { // a client that has left is no failure of the release
+		ReplyError(w, http.StatusRequestTimeout, err)
+		return
+	}
 	if err != nil {
 		s.stats.recordFailure(m)
 		s.fail(w, r, err)
@@ -170,6 +174,9 @@ func (s *Server) predict(
 	if err := m.checkVersion(req.ModelVersion); err != nil {
 		return nil, err
 	}
+	if err := checkTensors(len(req.Inputs), len(req.Outputs)); err != nil {
+		return nil, newRequestError(failedInputs, err)
+	}
 	answer, p := &inferReply{release: m, id: req.ID}, prediction{model: m.outline, at: s.deps.Now()}
 	chosen, err := req.selectOutputs(m.outputSpecs)
 	if err != nil {
@@ -188,6 +195,9 @@ func (s *Server) predict(
 			answer.done()
 		}
 	}()
+	if err := ctx.Err(); err != nil { // the client may have left during the wait for memory
+		return nil, err
+	}
 	x, rows, n, err := m.features(in, p.at, &warnings, space)
 	if err != nil {
 		return nil, err
@@ -219,7 +229,7 @@ func (s *Server) predict(
 	if q.Unavailable, err = s.unavailableItems(m); err != nil {
 		return nil, err
 	}
-	q.Ranker = m.ranker(rows, space.lists, !answer.personal)
+	q.Ranker = m.ranker(ctx, rows, space.lists, !answer.personal)
 	var logged *recording
 	if parameter(req.Parameters, logParameter) != false {
 		logged = s.startRecording(m, &p, nil)
@@ -358,6 +368,9 @@ func readRows(
 			n = v.Len()
 		}
 		if err := t.check(v.Len(), n, 1); err != nil {
+			return nil, err
+		}
+		if err := predictor.CheckInput(s, t.Name, v); err != nil {
 			return nil, err
 		}
 		if err := t.checkPrecision(s, v); err != nil {

@@ -90,19 +90,28 @@ func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 }
 
-// scoreExclusive computes the predictions for a batch of rows, and allows only one batch to run at
-// a time. It waits for its turn before it reads the request body. A waiting batch therefore
-// occupies no memory that online predictions need.
-func (s *Server) scoreExclusive(
-	w http.ResponseWriter, r *http.Request, m *release,
-) (answers scoring.Predictions, err error) {
+// exclusively runs batch work, one request at a time, unless the client has left while it waited.
+// Callers read the request's body first, so that a slow upload holds up no other request.
+func (s *Server) exclusively(ctx context.Context, work func() error) error {
 	s.scoring.Lock()
 	// Unlock with defer. If the handler panics, net/http keeps the server running, and later
 	// batches must still be able to get the lock.
 	defer s.scoring.Unlock()
-	err = s.readBody(w, r, func(body []byte) (err error) {
-		answers, err = s.scoreBatch(r.Context(), m, body)
+	if err := ctx.Err(); err != nil {
 		return err
+	}
+	return work()
+}
+
+// scoreExclusive computes the predictions for a batch of rows.
+func (s *Server) scoreExclusive(
+	w http.ResponseWriter, r *http.Request, m *release,
+) (answers scoring.Predictions, err error) {
+	err = s.readBody(w, r, func(body []byte) error {
+		return s.exclusively(r.Context(), func() (err error) {
+			answers, err = s.scoreBatch(r.Context(), m, body)
+			return err
+		})
 	})
 	if !s.authorizes(r) { // the counts show which keys are stored, and who was erased
 		answers.Log = predictionlog.Counts{}
@@ -143,6 +152,9 @@ func (s *Server) scoreBatch(
 	}
 	for i := 0; i < len(rows) && vectors.NeedsEncoder(m.model.Schema); i++ {
 		scorer.Pause()
+		if err := ctx.Err(); err != nil {
+			return a, err
+		}
 		n, err := m.putVectors(rows[i : i+1])
 		if err != nil {
 			return a, err
@@ -150,7 +162,7 @@ func (s *Server) scoreBatch(
 		cut += n
 	}
 	scorer.Ranker = func(rows []schemas.Row) predictor.Ranker {
-		return m.ranker(rows, nil, id == m.digest)
+		return m.ranker(ctx, rows, nil, id == m.digest)
 	}
 	if scorer.Unavailable, err = s.unavailableItems(m); err != nil {
 		return a, err

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -12,32 +13,39 @@ import (
 // checkSkew handles POST /v2/models/NAME/skew. It checks a sample of a scored file for
 // training-serving skew. The sample is not retained, and counts in no metric.
 func (s *Server) checkSkew(w http.ResponseWriter, r *http.Request, m *release) {
-	s.scoring.Lock()
-	defer s.scoring.Unlock()
-	var q scoring.Request
-	var sample skew.Sample
-	err := s.readBody(w, r, func(body []byte) (err error) {
-		if q, body, err = scoring.DecodeRequest(body); err == nil && q.Model == m.digest {
-			sample, err = skew.DecodeSample(body, m.model.Schema)
-		}
-		if err != nil {
-			return newRequestError(failedBody, fmt.Errorf("body: %w", err))
-		}
-		return nil
+	var findings []skew.Finding
+	err := s.readBody(w, r, func(body []byte) error {
+		return s.exclusively(r.Context(), func() (err error) {
+			findings, err = s.findSkew(m, body, s.authorizes(r))
+			return err
+		})
 	})
 	switch {
+	case errors.Is(err, errModelChanged):
+		ReplyError(w, http.StatusConflict, err)
 	case err != nil:
 		s.fail(w, r, err)
-		return
-	case q.Model != m.digest:
-		ReplyError(w, http.StatusConflict, errModelChanged)
-		return
+	default:
+		Reply(w, http.StatusOK, map[string]any{"skewed": append([]skew.Finding{}, findings...)})
+	}
+}
+
+func (s *Server) findSkew(m *release, body []byte, hasToken bool) ([]skew.Finding, error) {
+	q, values, err := scoring.DecodeRequest(body)
+	if err != nil {
+		return nil, newRequestError(failedBody, fmt.Errorf("body: %w", err))
+	}
+	if q.Model != m.digest {
+		return nil, errModelChanged
+	}
+	sample, err := skew.DecodeSample(values, m.model.Schema)
+	if err != nil {
+		return nil, newRequestError(failedBody, fmt.Errorf("body: %w", err))
 	}
 	// Repeated checks could reveal quantiles of the stored rows, so these rows need the token.
 	var own func() []schemas.Row
-	if s.deps.TrainingSample != nil && s.authorizes(r) {
+	if s.deps.TrainingSample != nil && hasToken {
 		own = func() []schemas.Row { return s.deps.TrainingSample(m.model) }
 	}
-	findings := skew.Check(m.model, m.predictor.Predictor(), sample, own)
-	Reply(w, http.StatusOK, map[string]any{"skewed": append([]skew.Finding{}, findings...)})
+	return skew.Check(m.model, m.predictor.Predictor(), sample, own), nil
 }

@@ -8,11 +8,21 @@ import (
 	"strconv"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 )
 
 // maxRows is the maximum number of rows in a request.
 const maxRows = 4096
+
+// checkTensors limits the numbers of a request's inputs and outputs.
+func checkTensors(inputs, outputs int) error {
+	if max(inputs, outputs) > predictor.MaxInputs {
+		return fmt.Errorf("the request has %d inputs and %d outputs; expected at most %d of each",
+			inputs, outputs, predictor.MaxInputs)
+	}
+	return nil
+}
 
 // Tensor is an input or output tensor of the Open Inference Protocol.
 type Tensor struct {
