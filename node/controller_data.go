@@ -209,8 +209,40 @@ func (c *Controller) BackupSound(
 	return lacks, err
 }
 
+// backup keeps a passphrase from the node, because deriving its key would exceed the node's memory
+// limit. The node encrypts for a random key instead, and this process encrypts again.
 func (c *Controller) backup(
 	ctx context.Context, command string, w io.Writer, lock seal.Lock,
+) (http.Header, error) {
+	if lock.Passphrase == "" {
+		return c.download(ctx, command, lock, func(r io.Reader) error {
+			_, err := io.Copy(w, r)
+			return err
+		})
+	}
+	sealed, err := seal.SealStream(w, lock)
+	if err != nil {
+		return nil, err
+	}
+	transit, unlock, err := seal.NewStreamKey()
+	if err != nil {
+		return nil, err
+	}
+	return c.download(ctx, command, transit, func(r io.Reader) error {
+		plain, err := seal.OpenStream(r, unlock)
+		if err != nil {
+			return err
+		}
+		if _, err := io.Copy(sealed, plain); err != nil {
+			return err
+		}
+		return sealed.Close()
+	})
+}
+
+// download requests a backup and passes it to `save`.
+func (c *Controller) download(
+	ctx context.Context, command string, lock seal.Lock, save func(io.Reader) error,
 ) (http.Header, error) {
 	body, err := encodeOrder(lock, http.NoBody)
 	if err != nil {
@@ -223,11 +255,29 @@ func (c *Controller) backup(
 		return nil, err
 	}
 	defer resp.Body.Close()
-	_, err = io.Copy(w, fileReader{resp.Body})
-	if errors.Is(err, errFile) && c.stopped == nil { // the socket does not carry the cause
-		return nil, c.backupStopped(ctx, err)
+	reply := &failureRecorder{r: resp.Body}
+	err = save(reply)
+	switch {
+	case reply.err == nil:
+		return resp.Header, err
+	case c.stopped == nil: // the socket does not carry the cause
+		return nil, c.backupStopped(ctx, reply.err)
 	}
-	return resp.Header, err
+	return nil, reply.err
+}
+
+// failureRecorder keeps a reader's error, which decryption would report as a damaged backup.
+type failureRecorder struct {
+	r   io.Reader
+	err error
+}
+
+func (f *failureRecorder) Read(b []byte) (int, error) {
+	n, err := f.r.Read(b)
+	if err != nil && err != io.EOF {
+		f.err = err
+	}
+	return n, err
 }
 
 // backupStopped returns the error for an interrupted backup. A damaged table is a possible cause,
@@ -263,10 +313,17 @@ func (c *Controller) Repair(ctx context.Context, dryRun bool) (all []store.Repai
 	return all, err
 }
 
-// Restore restores a backup into the node's store. See Store.Restore.
+// Restore restores a backup into the node's store. See Store.Restore. A passphrase stays in this
+// process, and the node gets only the file's key.
 func (c *Controller) Restore(
 	ctx context.Context, file io.Reader, unlock seal.Unlock, size int64,
 ) ([]store.Import, error) {
+	if unlock.Passphrase != "" {
+		var err error
+		if unlock, file, err = store.UnlockBackup(file, unlock); err != nil {
+			return nil, err
+		}
+	}
 	body, err := encodeOrder(struct {
 		Unlock seal.Unlock
 		Size   int64

@@ -151,6 +151,16 @@ func (t *Tables) Restore(
 	return t.RestoreWith(ctx, name, r, unlock, &Restoring{})
 }
 
+// UnlockBackup derives the key of a backup, so that Restore can run in a process with little memory.
+// It returns the arguments for Restore.
+func UnlockBackup(r io.Reader, unlock seal.Unlock) (seal.Unlock, io.Reader, error) {
+	unlock, r, err := recovery.Unlock(r, unlock)
+	if err != nil {
+		err = fmt.Errorf("restore: %w; nothing was restored", err)
+	}
+	return unlock, r, err
+}
+
 // Restoring lets the caller of RestoreWith follow a restore.
 type Restoring struct {
 	// Before, if set, gets the backup's ledger (or nil) before the rows become visible. Tables is set

@@ -34,6 +34,7 @@ type Unlock struct {
 	// that starts with AGE-SECRET-KEY-1.
 	Identities string
 	Passphrase string
+	FileKey    []byte `json:",omitempty"` // the key of one stream; see DeriveUnlock
 }
 
 // streamWorkFactor is the scrypt work factor for a stream's passphrase. With N = 2^18, each guess
@@ -83,16 +84,23 @@ func OpenStream(r io.Reader, unlock Unlock) (io.Reader, error) {
 		return nil, usererr.WithKind(fmt.Errorf("decrypt: %w", err), ErrBadIdentity)
 	}
 	plain, err := age.Decrypt(r, by...)
-	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return nil, fmt.Errorf("decrypt: %w", ErrRecipient)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("decrypt: %w: %w", ErrSealed, err)
+		return nil, headerError(err)
 	}
 	return sealedReader{plain}, nil
 }
 
+func headerError(err error) error {
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
+		return fmt.Errorf("decrypt: %w", ErrRecipient)
+	}
+	return damaged(err)
+}
+
 func (u Unlock) identities() ([]age.Identity, error) {
+	if u.FileKey != nil {
+		return []age.Identity{age.NewInjectedFileKeyIdentity(u.FileKey)}, nil
+	}
 	if (u.Identities != "") == (u.Passphrase != "") {
 		return nil, errors.New("expected either identities or a passphrase")
 	}

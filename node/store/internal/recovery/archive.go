@@ -99,6 +99,12 @@ type Archive struct {
 	single io.Reader // the plaintext, if this is a single-table backup
 }
 
+// Unlock is like seal.DeriveUnlock, with the errors of OpenArchive.
+func Unlock(r io.Reader, unlock seal.Unlock) (seal.Unlock, io.Reader, error) {
+	unlock, r, err := seal.DeriveUnlock(r, unlock)
+	return unlock, r, backupError(err)
+}
+
 // OpenArchive opens an encrypted backup of one or more tables, and reads the table names.
 func OpenArchive(r io.Reader, unlock seal.Unlock) (*Archive, error) {
 	plain, err := seal.OpenStream(r, unlock)
