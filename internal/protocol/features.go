@@ -235,4 +235,12 @@ const (
 	JobKeys Feature = V7
 	// SurplusFromFloor stops keep_releases from keeping releases for nodes below the floor.
 	SurplusFromFloor Feature = V7
+	// TimeColumns adds the column keys counter and timeOfDay.
+	TimeColumns Feature = V7
+	// CancelledLines lets a schema with totals have cancelled columns.
+	CancelledLines Feature = V7
+	// CountedLines adds the column key count.
+	CountedLines Feature = V7
+	// DeepImages adds the column key bits.
+	DeepImages Feature = V7
 )

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // An event log has one row for each action of a visitor, such as a view, a search or a purchase.
@@ -79,7 +80,9 @@ func (d *drafter) draftEvents(item *profile, out *Draft) error {
 			"identifies the visits of guests, name it with --session COLUMN")
 	}
 	if kind != nil {
-		d.choosePurchases(kind, out)
+		if err := d.choosePurchases(kind, out); err != nil {
+			return err
+		}
 	}
 	d.warnOfEqualTimes(cmp.Or(session, customer), when, out)
 	used := slices.DeleteFunc(slices.Clone(d.columns),
@@ -88,8 +91,8 @@ func (d *drafter) draftEvents(item *profile, out *Draft) error {
 	return nil
 }
 
-// warnOfEqualTimes warns if the order of the rows decides the order of a tenth of the events.
-// Purchases with the same time are one order, so their order does not matter.
+// warnOfEqualTimes warns if a tenth of the events have equal times in files whose times show no
+// direction. Purchases with the same time are one order, so their order does not matter.
 func (d *drafter) warnOfEqualTimes(visitor, when *profile, out *Draft) {
 	type moment struct {
 		visitor string
@@ -97,39 +100,33 @@ func (d *drafter) warnOfEqualTimes(visitor, when *profile, out *Draft) {
 	}
 	visitors, times, purchases := d.cells(visitor), d.cells(when), d.purchaseRows()
 	s, at := when.candidate(schemas.Time).schema, make([]float64, 1)
-	previous, bought := map[string]float64{}, map[moment]bool{}
-	var events, equal, rises, falls int
-	for row, id := range visitors {
-		if slices.Contains(d.fileEnds, row) {
-			clear(previous)
-			clear(bought)
+	var events, unordered, row int
+	for _, end := range append(slices.Clip(d.fileEnds), len(visitors)) {
+		var direction schemas.Direction[string]
+		bought := map[moment]bool{}
+		equal := 0
+		for ; row < min(end, len(visitors)); row++ {
+			// drafter.instants would drop fractions of a second.
+			if visitors[row] == "" || times[row] == "" || when.probe.Read(s, times[row], at) != nil {
+				continue
+			}
+			now := moment{visitors[row], at[0]}
+			direction.Add(now.visitor, now.at)
+			events++
+			if hasOrder, seen := bought[now]; seen && !(hasOrder && purchases[row]) {
+				equal++
+			}
+			bought[now] = bought[now] || purchases[row]
 		}
-		// drafter.instants would drop fractions of a second.
-		if id == "" || times[row] == "" || when.probe.Read(s, times[row], at) != nil {
-			continue
+		if !direction.Known() {
+			unordered += equal
 		}
-		now := moment{id, at[0]}
-		events++
-		if hasOrder, seen := bought[now]; seen && !(hasOrder && purchases[row]) {
-			equal++
-		}
-		if last, ok := previous[id]; ok && now.at > last {
-			rises++
-		} else if ok && now.at < last {
-			falls++
-		}
-		previous[id], bought[now] = now.at, bought[now] || purchases[row]
 	}
-	if equal == 0 || 10*equal < events {
-		return
+	if unordered > 0 && 10*unordered >= events {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %d %% of the events have the same "+
+			"time as their visitor's previous event, and the file is not sorted by time; such events are "+
+			"taken to be oldest first", when.name, 100*unordered/events))
 	}
-	advice := "the file must list each visit oldest first, or have finer times"
-	if falls > 2*rises { // in a shuffled file, times fall as often as they rise
-		advice = "the file is newest first and must be reversed, or the model learns the visits backwards"
-	}
-	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %d %% of the events have the same "+
-		"time as their visitor's previous event, so the order of the rows decides which came first; %s",
-		when.name, 100*equal/events, advice))
 }
 
 // purchaseRows marks the recorded rows that are purchases.
@@ -146,21 +143,22 @@ func (d *drafter) purchaseRows() []bool {
 }
 
 // choosePurchases sets the kinds of events that mean a purchase.
-func (d *drafter) choosePurchases(kind *profile, out *Draft) {
+func (d *drafter) choosePurchases(kind *profile, out *Draft) error {
 	c := &kind.column
 	_, c.Purchase = d.choices.cutEvent()
-	for _, value := range c.Purchase {
-		if !schemas.Lists(c.Categories, value) {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: no row has the --event value %q",
-				kind.name, value))
-		}
+	occurs := func(value string) bool { return schemas.Lists(c.Categories, value) }
+	if c.Purchase != nil && !slices.ContainsFunc(c.Purchase, occurs) {
+		return usererr.WithHint(fmt.Errorf("--event: no row has %s in column %s, whose values are %.500s",
+			schemas.QuotedList(c.Purchase), kind.name, schemas.QuotedList(c.Categories)),
+			"name the one that means a purchase with "+dialects.FlagText("event", kind.name+"=VALUE")+
+				"; if there is none yet, pass "+dialects.FlagText("event", kind.name))
 	}
 	if c.Purchase == nil {
 		c.Purchase = slices.DeleteFunc(slices.Clone(c.Categories),
 			func(value string) bool { return !coltype.Purchase(value) })
 	}
 	if len(c.Purchase) > 0 {
-		return
+		return nil
 	}
 	c.Purchase = []string{"purchase"}
 	if len(c.Categories) > 1 {
@@ -168,6 +166,7 @@ func (d *drafter) choosePurchases(kind *profile, out *Draft) {
 			"purchase; if one is, name it with %s", kind.name,
 			dialects.FlagText("event", kind.name+"=VALUE")))
 	}
+	return nil
 }
 
 // holdsTerms reports whether the column may hold search terms of an event log, which no message

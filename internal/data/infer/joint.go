@@ -45,6 +45,9 @@ type JointDraft struct {
 	*Draft
 	Settings       []readers.CSV // the format options of each file
 	NodesArePeople bool          // whether the DraftOptions.NodesBy column seems to identify people
+	// Overlap is an error if two files share most rows. The schema is valid, but a comparison of
+	// federated and local training would be wrong.
+	Overlap error
 }
 
 // collection holds the state for inferring one schema from several files.
@@ -121,6 +124,9 @@ func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraf
 	for _, e := range c.files {
 		out.Settings = append(out.Settings, e.how)
 	}
+	if options.Schema == nil {
+		out.Overlap = c.checkOverlap()
+	}
 	out.NodesArePeople = options.NodesBy != "" && c.nodesArePeople(out.Schema)
 	return &out, nil
 }
@@ -151,6 +157,7 @@ func (c *collection) draft() (*Draft, error) {
 	c.match()
 	for _, step := range []func() error{
 		c.checkNames, c.chooseEventRoles, c.chooseGroup, c.inheritValues, c.markRoles, c.choosePeriods,
+		c.countLines,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -173,6 +180,9 @@ func (c *collection) draft() (*Draft, error) {
 		out.How = c.files[0].how
 	}
 	if c.suggests {
+		if err := c.skipOtherOwners(out); err != nil {
+			return nil, err
+		}
 		c.suggestIdentity(all, out)
 	} else {
 		if err := c.setOwnerAndKey(all, out); err != nil {
@@ -213,6 +223,9 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 	}
 	out, err := all.draft()
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := c.checkUnits(out.Schema); err != nil {
 		return nil, nil, err
 	}
 	c.addAliases(out)
@@ -342,16 +355,7 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 		}
 	}
 	for _, e := range unfit {
-		_, err := c.check(e, s)
-		// choir try can use a single file even if its key column has invalid values. Validate the
-		// file again without key columns. If that succeeds, report the original error as a warning.
-		if err != nil && len(c.files) == 1 {
-			refusal := err
-			if _, err = c.check(e, s.WithoutKeys()); err == nil {
-				out.Warnings = append(out.Warnings, "an import would reject the file: "+refusal.Error())
-			}
-		}
-		if err != nil {
+		if _, err := c.check(e, s); err != nil {
 			return nil, err
 		}
 	}
@@ -401,6 +405,7 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	}
 	how, table := readers.StreamBaskets(e.how), s
 	how.Earlier = &dialects.Dialect{}
+	how.Review = &validate.Review{Strict: true}
 	if schemas.HasPending(s.LabelColumn()) {
 		how = readers.KeepPending(how)
 	}

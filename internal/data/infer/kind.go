@@ -33,6 +33,10 @@ const (
 // inferKind infers the column's kind, or marks the column as ignored.
 func (p *profile) inferKind(rows int) {
 	p.column = schemas.Column{Name: p.name}
+	// In a name such as paid_by, "by" may introduce a means instead of a person.
+	if p.header.Staff && shareOf(p.distinct(fewIDs), coltype.Means) > .5 {
+		p.header = coltype.Header{}
+	}
 	switch {
 	case p.unusable != "":
 		p.ignored = p.unusable
@@ -52,6 +56,8 @@ func (p *profile) inferKind(rows int) {
 		p.ignorePersonal("dates of birth")
 	case p.isDurations():
 		p.asDuration()
+	case p.isShortDurations():
+		p.ignored = shortDurationReason
 	case p.fits(schemas.Time), p.isTimestamp():
 		p.column.Kind = schemas.Time
 	case p.fits(schemas.Numeric):
@@ -130,7 +136,7 @@ func (p *profile) numbersAreTimes() bool {
 	return !slices.ContainsFunc(append(sortedNumbers(p.sampled(schemas.Numeric)), p.low, p.high),
 		func(x float64) bool {
 			t, u := schemas.TimeOf(x)
-			return u != unit || !ofThisCentury(t)
+			return u != unit && !(u.SinceEpoch() && unit.SinceEpoch()) || !ofThisCentury(t)
 		})
 }
 

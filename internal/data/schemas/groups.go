@@ -3,8 +3,7 @@ package schemas
 import (
 	"cmp"
 	"strconv"
-
-	"choir.example/internal/data/imagefile"
+	"time"
 )
 
 // Groups returns, for each category, boolean and id column, the group number of every row. The map
@@ -49,7 +48,7 @@ func (c *Column) text(values []float64) string {
 	case Sequence:
 		return sequenceText(values)
 	case Image:
-		return imagefile.PackedText(values, imagefile.SizeOf(c.Shape))
+		return ImageText(c, values)
 	}
 	x := values[0]
 	switch {
@@ -61,7 +60,9 @@ func (c *Column) text(values []float64) string {
 		return c.Categories[int(x)-1]
 	case c.isCondition():
 		return c.conditionText(x == 1)
-	case c.Since != "" && (x >= minDateNumber || x >= minSerialDate && c.Duration == "days"):
+	case c.Kind == Time && !c.Counter && isSerialDate(x): // a time of day, on 1 January 1970
+		return time.UnixMicro(int64(x * 1e6)).UTC().Format(time.RFC3339Nano)
+	case c.Since != "" && x >= minSerialDate:
 		return strconv.FormatFloat(x, 'f', -1, 64) + " " + c.Duration // a bare number would be a date
 	case c.Kind == Boolean && x == 1:
 		return "TRUE"
