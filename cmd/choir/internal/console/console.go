@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/platform/sockets"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/internal/usererr"
@@ -107,7 +108,7 @@ func (p *Proxy) Listen() (net.Listener, error) {
 		return nil, fmt.Errorf("open the console: %w", err)
 	}
 	p.ServeAt(l.Addr().String())
-	return l, nil
+	return sockets.Bound(l), nil
 }
 
 // ServeAt sets the host and port that requests must have in their Host header.

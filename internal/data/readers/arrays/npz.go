@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"slices"
 	"strings"
 
@@ -48,11 +49,19 @@ func readNPZ(file *io.SectionReader, path string, o Options) (train, test *Examp
 
 // HasTest reports whether path is a .npz file with test examples.
 func HasTest(path string) bool {
-	r, err := zip.OpenReader(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return false
 	}
-	defer r.Close()
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return false
+	}
+	r, err := grid.OpenZip(io.NewSectionReader(file, 0, info.Size()))
+	if err != nil {
+		return false
+	}
 	return slices.ContainsFunc(r.File, func(f *zip.File) bool {
 		return strings.EqualFold(f.Name, "x_test.npy")
 	})
