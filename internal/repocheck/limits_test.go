@@ -33,6 +33,7 @@ var limitConstants = []string{
 	"internal/data/schemas.MaxNames",
 	"internal/data/unavailable.maxItems",
 	"internal/data/unavailable.maxBytes",
+	"internal/data/unavailable.MaxChange",
 	"node/store/internal/ingest.maxBatchRows",
 	"node/store/internal/ingest.maxBatchValues",
 	"node/internal/inference.MaxBody",
@@ -42,6 +43,7 @@ var limitConstants = []string{
 	"internal/predict/predictor.MaxGeneratedRows",
 	"node/internal/inference.maxImages",
 	"internal/predict/predictor.MaxInputs",
+	"node/internal/inference.maxParts",
 	"internal/predict/predictor.maxTextBytes",
 	"internal/predict/predictor.maxListItems",
 	"internal/basket.maxPast",
@@ -92,7 +94,7 @@ func constantIn(t *testing.T, dir, name string) constant.Value {
 				values := spec.(*ast.ValueSpec)
 				i := slices.IndexFunc(values.Names, func(n *ast.Ident) bool { return n.Name == name })
 				if i >= 0 {
-					return evaluate(t, file, values.Values[i])
+					return evaluate(t, dir, file, values.Values[i])
 				}
 			}
 		}
@@ -101,12 +103,14 @@ func constantIn(t *testing.T, dir, name string) constant.Value {
 	return nil
 }
 
-func evaluate(t *testing.T, file *ast.File, e ast.Expr) constant.Value {
+func evaluate(t *testing.T, dir string, file *ast.File, e ast.Expr) constant.Value {
 	switch e := e.(type) {
 	case *ast.BasicLit:
 		return constant.MakeFromLiteral(e.Value, e.Kind, 0)
+	case *ast.Ident:
+		return constantIn(t, dir, e.Name)
 	case *ast.BinaryExpr:
-		x, y := evaluate(t, file, e.X), evaluate(t, file, e.Y)
+		x, y := evaluate(t, dir, file, e.X), evaluate(t, dir, file, e.Y)
 		if e.Op == token.SHL {
 			bits, _ := constant.Uint64Val(y)
 			return constant.Shift(x, e.Op, uint(bits))

@@ -19,6 +19,9 @@ import (
 // These limits bound the memory of a list, which a node keeps loaded.
 const maxItems, maxBytes = 2 * schemas.MaxNames, 4 << 20
 
+// MaxChange limits the items that one request names.
+const MaxChange = 2 * maxItems
+
 // ErrInvalid is wrapped by the errors for a change that a retry cannot fix.
 var ErrInvalid = errors.New("invalid list of unavailable items")
 
@@ -47,7 +50,7 @@ type Name string
 
 // UnmarshalJSON accepts a string or a number.
 func (n *Name) UnmarshalJSON(b []byte) error {
-	if json.Unmarshal(b, (*json.Number)(n)) == nil {
+	if b[0] != '"' && json.Unmarshal(b, (*json.Number)(n)) == nil {
 		return nil
 	}
 	return json.Unmarshal(b, (*string)(n))

@@ -32,6 +32,9 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) {
 	start := time.Now()
 	var q *openai.Request
 	err := s.readBody(w, r, func(body []byte) (err error) {
+		if err := checkParts(body, maxParts); err != nil {
+			return newRequestError(failedBody, err)
+		}
 		q, err = openai.ParseRequest(body, defaultReplyTokens, maxReplyTokens)
 		return newRequestError(failedBody, err)
 	})

@@ -12,8 +12,12 @@ import (
 	"strings"
 )
 
-// decodeStrict decodes a JSON object. It rejects unknown fields and trailing data.
-func decodeStrict(body []byte, into any) error {
+// decodeStrict decodes a JSON object. It rejects unknown fields, trailing data, and more parts than
+// the limit (see maxParts).
+func decodeStrict(body []byte, into any, limit int) error {
+	if err := checkParts(body, limit); err != nil {
+		return err
+	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
@@ -105,7 +109,7 @@ func jsonTypeName(t reflect.Type) string {
 // strings.
 func decodeInfer(text, tensors []byte, use func(req *inferRequest) error) error {
 	var req inferRequest
-	if err := decodeStrict(text, &req); err != nil {
+	if err := decodeStrict(text, &req, maxParts); err != nil {
 		return newRequestError(failedBody, err)
 	}
 	if len(tensors) > 0 {

@@ -287,7 +287,7 @@ func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 	err := s.readBody(w, r, func(body []byte) error {
 		var f Feedback
-		if err := decodeStrict(body, &f); err != nil {
+		if err := decodeStrict(body, &f, maxParts); err != nil {
 			return newRequestError(failedBody, err)
 		}
 		f.Model = m.model.Name
@@ -321,7 +321,7 @@ func (s *Server) TakeFeedback(body io.Reader) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	var f Feedback
-	if err := decodeStrict(b, &f); err != nil {
+	if err := decodeStrict(b, &f, maxParts); err != nil {
 		return nil, err
 	}
 	return s.addFeedback(f)

@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/encoding"
+	protocodec "google.golang.org/grpc/encoding/proto"
 
 	// This import makes the server accept gzip-compressed requests. Size limits apply after
 	// decompression.
@@ -46,6 +48,7 @@ func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 	g := &grpcServer{Server: s, remote: !loopback}
 	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(s.bodies.maxMessageBytes()),
 		grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaderBytes),
+		grpc.ForceServerCodecV2(boundedCodec{encoding.GetCodecV2(protocodec.Name)}),
 		grpc.UnaryInterceptor(g.admit)}
 	if s.http.TLSConfig != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(s.http.TLSConfig.Clone())))

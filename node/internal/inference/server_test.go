@@ -680,7 +680,7 @@ func TestAnswersAreJSON(t *testing.T) {
 		a := inferReply{release: m, id: id, prediction: [16]byte{1, 2}, rows: 4,
 			outputs: []output{{Tensor: task.Tensor{Name: "probability", Numbers: numbers}}}}
 		var got wireReply
-		if err := decodeStrict(first(a.append(nil)), &got); err != nil {
+		if err := decodeStrict(first(a.append(nil)), &got, maxParts); err != nil {
 			t.Fatalf("id %q: %v", id, err)
 		}
 		want := strings.ToValidUTF8(id, "\ufffd")

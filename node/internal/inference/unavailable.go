@@ -19,7 +19,7 @@ func (s *Server) handleUnavailable(w http.ResponseWriter, r *http.Request) {
 	table, err := s.deps.tableByName(r.PathValue("table"))
 	if err == nil && r.Method == http.MethodPost {
 		err = s.readBody(w, r, func(body []byte) error {
-			return newRequestError(failedBody, decodeStrict(body, &change))
+			return newRequestError(failedBody, decodeStrict(body, &change, unavailable.MaxChange))
 		})
 	}
 	if err == nil {
