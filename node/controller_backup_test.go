@@ -38,7 +38,7 @@ func TestABackupsPassphraseStaysInTheCommand(t *testing.T) {
 	if err := c.SetSchema(t.Context(), nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	rows := fedtest.Must(c.Import(t.Context(), strings.NewReader(nodetest.CSV(9)), Source{Name: "a"}))
+	fedtest.Must(c.Import(t.Context(), strings.NewReader(nodetest.CSV(9)), Source{Name: "a"}))
 	recorder := &requestRecorder{RoundTripper: c.http.Transport}
 	c.http = &http.Client{Transport: recorder}
 	defer (&http.Client{Transport: recorder.RoundTripper}).CloseIdleConnections()
@@ -55,7 +55,7 @@ func TestABackupsPassphraseStaysInTheCommand(t *testing.T) {
 		return err
 	}
 	for _, file := range [][]byte{fromCommand.Bytes(), fromStore.Bytes()} {
-		fedtest.Must(c.Delete(t.Context(), rows.Import.ID))
+		fedtest.Must(c.Delete(t.Context(), n.Store().List()[0].ID))
 		if err := restore(file, seal.Unlock{Passphrase: "wrong"}); !errors.Is(err, seal.ErrRecipient) {
 			t.Errorf("with a wrong passphrase: %v", err)
 		}
