@@ -144,7 +144,7 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 		}
 		var ids []any
 		for _, name := range names {
-			if FoldsIDs(s, of) {
+			if FoldsIDs(s, of.label) {
 				name = FoldedID(name)
 			}
 			id, err := of.idOf(name)
