@@ -243,4 +243,6 @@ const (
 	CountedLines Feature = V7
 	// DeepImages adds the column key bits.
 	DeepImages Feature = V7
+	// CellRules adds the schema keys percent and foldIds.
+	CellRules Feature = V7
 )

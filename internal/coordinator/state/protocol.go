@@ -397,9 +397,11 @@ func algorithmNeeds(settings []byte) uint32 {
 // that needs a version above protocol.Floor, with Feature.NeededIf.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
+		FoldIDs bool
 		History struct{ Totals bool }
 		Columns []struct {
 			Cancelled, Count, Counter bool
+			Percent                   bool
 			Bits                      int
 			TimeOfDay                 string
 		}
@@ -414,6 +416,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.CountedLines.NeededIf(c.Count),
 			protocol.DeepImages.NeededIf(c.Bits != 0),
 			protocol.TimeColumns.NeededIf(c.Counter || c.TimeOfDay != ""),
+			protocol.CellRules.NeededIf(c.Percent || s.FoldIDs),
 		)
 	}
 	return needed

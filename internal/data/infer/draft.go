@@ -210,8 +210,8 @@ func (d *drafter) draft() (*Draft, error) {
 		return nil, err
 	}
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
-		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{},
-		Warnings: d.warnings, Questions: d.questions}
+		Grow: true, FoldIDs: true}, Rows: d.rows, Skipped: d.skipped, How: d.how,
+		Notes: map[string]string{}, Warnings: d.warnings, Questions: d.questions}
 	for _, p := range d.columns {
 		if p != label && d.options.Label == "" && label.event == 0 && p.canBeLabel(d.rows) {
 			out.Labels = append(out.Labels, p.name)
@@ -288,7 +288,8 @@ func (d *drafter) inferEachKind() error {
 			p.namesNodes, p.ignored = true, "the column only assigns rows to nodes"
 			continue
 		}
-		if err := p.checkAmbiguous(); err != nil && p.needsFormat() {
+		leftOut := d.leaveOutUnreadable(p)
+		if err := p.checkAmbiguous(); err != nil && !leftOut && p.needsFormat() {
 			if errors.Is(err, validate.ErrDecimalComma) {
 				err = fmt.Errorf("%w, unless you pass %s", err, dialects.FlagText("ignore", p.name))
 			}
@@ -456,6 +457,9 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			p.probe.LearnDateOrder(strings.TrimSpace(row[i]))
 		}
 	})
+	for i, form := range t.ColumnForms() {
+		columns[i].probe.UseOwnForm(form)
+	}
 	// Skip unnamed columns.
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(p *profile) bool { return p.name == "" })

@@ -209,7 +209,10 @@ func (c *collection) draft() (*Draft, error) {
 		c.setSaleNumber(all, out)
 	}
 	c.setSplitBy(all, out.Schema)
-	return out, c.withhold(all, out)
+	err = c.withhold(all, out)
+	out.Schema.FoldIDs = slices.ContainsFunc(out.Schema.Columns,
+		func(c schemas.Column) bool { return c.Hashed || c.Entity })
+	return out, err
 }
 
 // draftRows infers a schema from the rows of all files. It also returns the drafter that holds the
@@ -406,6 +409,7 @@ func (c *collection) checkAll(out *Draft) error {
 	}
 	// With only one file, `out` already holds the skipped rows and warnings.
 	if len(c.files) > 1 {
+		all.Notes = out.Skipped.Notes
 		out.Skipped = all
 	}
 	if unlabelled != nil && out.Schema.LabelDelay == "" {

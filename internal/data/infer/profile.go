@@ -28,6 +28,7 @@ type profile struct {
 	sampler      *sampler
 	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
+	errorCells   parse.ErrorCells
 	orders       dateOrders
 	durations    durationRange
 	candidates   []candidate // the column kinds that the values might have
@@ -145,7 +146,8 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 		p.bytesLeft = min(maxItemBytes, itemShares*maxWordBytesTotal/among)
 	}
 	for _, c := range []schemas.Column{
-		{Kind: schemas.Boolean}, {Kind: schemas.Numeric, Min: -maxNumber, Max: maxNumber},
+		{Kind: schemas.Boolean},
+		{Kind: schemas.Numeric, Min: -maxNumber, Max: maxNumber, Percent: true},
 		{Kind: schemas.Time},
 		{Kind: schemas.Sequence, Length: 1, Max: schemas.MaxID},
 	} {
@@ -164,9 +166,13 @@ func (p *profile) observe(text string) error {
 	if !utf8.ValidString(text) {
 		return fmt.Errorf("%s: %w", schemas.Quoted(text), validate.ErrEncoding)
 	}
-	text = schemas.Composed(text)
+	text = schemas.SingleSpaced(schemas.Composed(text))
 	if schemas.Lists(p.pending, text) {
 		p.pendingRows[strings.Clone(text)]++
+		return nil
+	}
+	if schemas.IsErrorCell(text) {
+		p.errorCells.Add(text)
 		return nil
 	}
 	if p.hidesRemarks && schemas.IsRemark(text) {
@@ -276,7 +282,9 @@ func (p *profile) try(t *candidate, text string) {
 		t.rejected = hasLeadingZero(text) && p.kind != schemas.Numeric
 		p.bare = p.bare && parse.IsPlainNumber(text)
 		p.number(into[0])
-		p.checks.Amount(*p.line, text)
+		if !schemas.IsPercentage(text) {
+			p.checks.Amount(*p.line, text)
+		}
 		p.checks.Number(*p.line, into[0])
 	case c.Kind == schemas.Time:
 		var x float64

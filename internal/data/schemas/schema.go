@@ -155,6 +155,9 @@ type Column struct {
 	Since string `json:"since,omitempty"`
 	// Remarks makes a numeric or time column read words such as "not weighed" as missing values.
 	Remarks bool `json:"remarks,omitempty"`
+	// Percent makes a numeric column read 50% as 0.5. Without it, 50% is 50, which is what the tables
+	// and models of version 6 hold.
+	Percent bool `json:"percent,omitempty"`
 	// Group marks the column that identifies rows that belong together, such as an order's lines.
 	// They share their split. The column is not a feature.
 	Group bool `json:"group,omitempty"`
@@ -204,6 +207,9 @@ type Schema struct {
 	// FoldWidth makes a table with Grow match full-width letters and digits, such as ＶＩＰ, to the
 	// category with ordinary ones. Like Grow, it is not part of a job's schema.
 	FoldWidth bool `json:"foldWidth,omitempty"`
+	// FoldIDs makes keys and hashed ids ignore a zero fraction and irregular spaces; see FoldedID. A
+	// table with rows cannot change it. A job's schema has it only if a feature is hashed.
+	FoldIDs bool `json:"foldIds,omitempty"`
 	// LabelDelay is how long after a row's time its label is final, such as 30d. A label that was
 	// reported earlier is not used for training or evaluation. It requires a time column.
 	LabelDelay string `json:"labelDelay,omitempty"`
@@ -439,6 +445,7 @@ func (c *Column) checkFields() error {
 		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
 		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
 		{c.Remarks, "remarks", []Kind{Numeric, Time}},
+		{c.Percent, "percent", []Kind{Numeric}},
 		{c.Entity, "entity", []Kind{Key}},
 		{c.FromHistory, "fromHistory", []Kind{Numeric}},
 		{c.Quantity, "quantity", []Kind{Numeric}},
@@ -711,6 +718,9 @@ func (c *Column) read(text string, into []float64) (err error) {
 		return errImage
 	}
 	text = Composed(strings.TrimSpace(text))
+	if IsMissingError(c, text) {
+		text = ""
+	}
 	switch {
 	case c.Kind == Key:
 		return c.readKey(text, into)
@@ -751,8 +761,12 @@ func (c *Column) parse(text string) (float64, error) {
 		var x float64
 		err := ParseNumber(text, &x)
 		if err != nil && c.Kind == Numeric {
-			number, _ := CutUnit(text)
-			err = ParseNumber(number, &x)
+			number, unit := CutUnit(text)
+			if err = ParseNumber(Scaled(c, number, unit), &x); err == nil && unit == PercentSign {
+				if err := CheckPercentage(c, text, x); err != nil {
+					return 0, err
+				}
+			}
 		}
 		switch {
 		case err != nil && c.Kind == ID:

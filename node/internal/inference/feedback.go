@@ -252,6 +252,9 @@ func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*predic
 	if !ok {
 		return nil, fmt.Errorf("model %q is not served by this node: %w", f.Model, errNoModel)
 	}
+	if err := checkTensors(len(f.Inputs), 0); err != nil {
+		return nil, err
+	}
 	all, warnings := s.withTableFormat(m, inputs{tensors: f.Inputs}), &predictor.Warnings{}
 	in := s.forRelease(m, all)
 	done, err := s.reserve(m, in)
@@ -284,7 +287,7 @@ func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 	err := s.readBody(w, r, func(body []byte) error {
 		var f Feedback
-		if err := decodeStrict(body, &f); err != nil {
+		if err := decodeStrict(body, &f, maxParts); err != nil {
 			return newRequestError(failedBody, err)
 		}
 		f.Model = m.model.Name
@@ -318,7 +321,7 @@ func (s *Server) TakeFeedback(body io.Reader) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	var f Feedback
-	if err := decodeStrict(b, &f); err != nil {
+	if err := decodeStrict(b, &f, maxParts); err != nil {
 		return nil, err
 	}
 	return s.addFeedback(f)

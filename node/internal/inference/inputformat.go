@@ -8,13 +8,14 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// A node must parse a prediction request in the same way as an imported row. Three settings of the
+// A node must parse a prediction request in the same way as an imported row. These settings of the
 // node's table therefore override those of the release:
 //
 //   - The hour of a timestamp is computed in the table's time zone. If the table has no time zone,
 //     the hour is used as written.
 //   - If the table's schema has the setting `grow: true`, categories are matched regardless of case
 //     and whitespace.
+//   - Ids are hashed as the table hashes them; see Schema.FoldIDs.
 //   - If the table's times are a counter, no number is a serial date.
 
 // inputFormat holds the settings with which a table parses times and categories, so that prediction
@@ -24,6 +25,7 @@ type inputFormat struct {
 	name            string
 	foldsCategories bool // whether categories are matched ignoring case and spaces
 	foldsWidth      bool // see Schema.FoldWidth
+	foldsIDs        bool // see Schema.FoldIDs
 	counter         bool // see Column.Counter
 
 	mu       sync.Mutex // guards the fields below
@@ -33,7 +35,8 @@ type inputFormat struct {
 // apply returns a version of the schema s that parses times and matches categories as the node's
 // table does.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
-	if z == nil || s.Zone() == z.name && !z.foldsCategories && !z.counter {
+	if z == nil || s.Zone() == z.name && !z.foldsCategories && s.FoldIDs == z.foldsIDs &&
+		!z.counter {
 		return s
 	}
 	z.mu.Lock()
@@ -44,6 +47,7 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 			to = *schemas.WithCounter(&to)
 		}
 		to.Grow, to.FoldWidth = z.foldsCategories, z.foldsWidth
+		to.FoldIDs = z.foldsIDs
 		z.from, z.to = s, &to
 	}
 	return z.to
@@ -65,11 +69,12 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	name, folds := table.Schema().Zone(), scoring.FoldsAllCategories(table.Schema())
 	in.format = m.format.Load()
 	width := table.Schema().FoldWidth
+	ids := table.Schema().FoldIDs
 	counter := schemas.HasCounter(table.InputSchema())
 	if z := in.format; z == nil || z.name != name || z.foldsCategories != folds ||
-		z.foldsWidth != width || z.counter != counter {
+		z.foldsWidth != width || z.counter != counter || z.foldsIDs != ids {
 		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width,
-			counter: counter}
+			counter: counter, foldsIDs: ids}
 		m.format.Store(in.format)
 	}
 	return in

@@ -22,6 +22,7 @@ type fieldParser struct {
 	pointsMayGroup bool // true if a point may be a thousands separator
 	noHints        bool // true if the caller discards errors
 	missing        []string
+	fileForm       string               // the number format of the columns that have none of their own
 	numbers        []numberParser       // one parser per column
 	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
 	// floatIDs holds, for each column of hashed ids, the first id that was written as a float, such
@@ -30,6 +31,7 @@ type fieldParser struct {
 	// openCounts holds two counts for each open category column: the number of values read, and how
 	// many of them are not listed as categories.
 	openCounts [][2]int
+	errorCells []ErrorCells // per column
 	times      timeParser
 	// `growth` collects the new values that the file adds to the schema. It normally comes from
 	// Config.Growth. If that is nil and the schema can grow, the parser creates its own Growth, but
@@ -58,8 +60,10 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 		f.growth = growth.New(s)
 	}
 	f.openCounts = make([][2]int, len(s.Columns))
+	f.errorCells = make([]ErrorCells, len(s.Columns))
 	f.times.chooseZones(config, s, "")
 	f.times.order, f.times.given = config.Dates, config.Dates != ""
+	f.fileForm = form
 	f.times.numbers = newTimeNumbers(config.storedTime)
 	for i := range f.numbers {
 		f.numbers[i].form = form
@@ -81,8 +85,14 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 		c.Counter = true
 	}
 	text = strings.TrimSpace(text)
-	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) {
+	if f.isMissing(text) || c.Remarks && schemas.IsRemark(text) {
 		text = ""
+	}
+	if schemas.IsMissingError(c, text) {
+		f.errorCells[k].Add(text)
+		if !c.Owner { // normalize must see that the row is a guest's
+			text = ""
+		}
 	}
 	if f.config.Texts != nil {
 		(*f.config.Texts)[k] = schemas.Composed(text)
@@ -97,17 +107,18 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 			return nil
 		}
 	}
-	if c.Kind == schemas.Numeric && f.decimals.unconfirmed {
+	if c.Kind == schemas.Numeric && f.decimals.unconfirmed && !f.numbers[k].own {
 		f.confirmNumbers(text)
 	}
 	written := text
 	if text, err = f.normalize(s, k, text); err != nil {
-		return f.addNumberHint(c, written, err)
+		return f.addNumberHint(c, k, written, err)
 	}
-	// Warn about an id such as 77.0, but do not normalise it to 77. Ids in this column are stored
-	// as hashes, and earlier imports may have hashed "77.0". Normalising would give the same
-	// customer a different hash in new rows.
-	if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
+	// Without FoldIDs, earlier imports may have hashed "77.0". Folding would give the same customer
+	// a different hash in new rows.
+	if schemas.FoldsIDs(s, c) {
+		text = schemas.FoldedID(text)
+	} else if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
 	if id, known := f.lookUpID(s, k, text); known {
@@ -135,9 +146,15 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	case err != nil && !utf8.ValidString(text):
 		return fmt.Errorf("%w; %w", err, validate.ErrEncoding)
 	case err != nil:
-		return f.addNumberHint(c, written, err)
+		return f.addNumberHint(c, k, written, err)
 	}
 	return nil
+}
+
+// isMissing reports whether the format options list a trimmed text as a missing value.
+func (f *fieldParser) isMissing(text string) bool {
+	return f.missing != nil &&
+		(slices.Contains(f.missing, text) || slices.Contains(f.missing, schemas.SingleSpaced(text)))
 }
 
 // parseValue parses a string or a JSON value as column k, and extends the schema with new values if
@@ -167,19 +184,19 @@ func (f *fieldParser) rejectGrowth(
 
 // addNumberHint adds a hint to the error for a rejected number. The hint names a command-line flag
 // that would make the text valid. Errors that already suggest a flag are returned unchanged.
-func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) error {
+func (f *fieldParser) addNumberHint(c *schemas.Column, k int, text string, err error) error {
 	if f.noHints || c.Kind != schemas.Numeric && (c.Kind != schemas.ID || schemas.Named(c)) ||
 		text == "" || errors.Is(err, validate.ErrThousands) ||
 		f.config.Numbers == "" && errors.Is(err, validate.ErrDecimalComma) {
 		return err
 	}
 	reads := func(form string) bool {
-		number, err := (&numberParser{form: form}).amount(text)
+		number, err := (&numberParser{form: form}).amount(c, text)
 		return err == nil && schemas.ParseNumber(number, new(float64)) == nil
 	}
 	// If the text parses in the current number format, it was rejected because of its range or its
 	// unit. Do not suggest another format, which would not help.
-	if reads(f.numbers[0].form) {
+	if reads(f.numbers[k].form) {
 		return err
 	}
 	forms := slices.DeleteFunc(slices.Clone(dialects.NumberForms),
@@ -211,7 +228,7 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 		f.lastGuest = true
 		return "", nil
 	case c.Kind == schemas.Numeric && !IsPlainNumber(text):
-		return f.numbers[k].amount(text)
+		return f.numbers[k].amount(c, text)
 	case c.Kind == schemas.Numeric, c.Kind == schemas.ID && !schemas.Named(c):
 		if f.pointsMayGroup || f.numbers[k].form != "" || !IsPlainNumber(text) {
 			return f.numbers[k].plain(text)
@@ -252,13 +269,13 @@ func (f *fieldParser) lookUpID(s *schemas.Schema, k int, text string) (id float6
 // and "false" for the one other value. A third value is an error, so that a typo does not become a
 // label.
 func (f *fieldParser) parseLabel(text string) (string, error) {
-	switch {
-	case text == f.yes:
+	switch spaced := schemas.SingleSpaced(text); {
+	case spaced == schemas.SingleSpaced(f.yes):
 		f.sawPositive = true
 		return "true", nil
 	case f.no == "":
 		f.no = text
-	case text != f.no:
+	case spaced != schemas.SingleSpaced(f.no):
 		return "", fmt.Errorf("%s is neither %s (true) nor %s (false)",
 			schemas.Quoted(text), schemas.Quoted(f.yes), schemas.Quoted(f.no))
 	}
@@ -284,7 +301,7 @@ func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
 			all = append(all, fmt.Sprintf("column %s: the id %s has a decimal point, so it will not match "+
-				"the same id written as an integer; export ids as integers or text",
+				"the same id written as an integer; keep one spelling, or set foldIds: true in a new table",
 				s.Columns[i].Name, schemas.Quoted(id)))
 		}
 	}

@@ -3,7 +3,6 @@ package parse
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
@@ -37,7 +36,7 @@ func (p *Probe) Accepts(s *schemas.Schema, text string) bool {
 }
 
 // IsMissing reports whether text, which must be trimmed, is configured to mean a missing value.
-func (p *Probe) IsMissing(text string) bool { return slices.Contains(p.fields.missing, text) }
+func (p *Probe) IsMissing(text string) bool { return p.fields.isMissing(text) }
 
 // AddMissing adds strings that mean a missing value.
 func (p *Probe) AddMissing(words []string) { p.fields.missing = append(p.fields.missing, words...) }
@@ -45,9 +44,21 @@ func (p *Probe) AddMissing(words []string) { p.fields.missing = append(p.fields.
 // Unit returns the currency or per cent sign of the first amount that has one.
 func (p *Probe) Unit() string { return p.fields.numbers[0].unit }
 
-// Number removes the unit from an amount, and returns the number in Go's syntax. For example,
-// "$1,249" becomes "1249".
-func (p *Probe) Number(text string) (string, error) { return p.fields.numbers[0].amount(text) }
+// HasPercentages reports whether any number has had a per cent sign.
+func (p *Probe) HasPercentages() bool { return p.fields.numbers[0].percent }
+
+// Number removes the currency from an amount, and writes the number in Go's syntax. For example,
+// "$1,249" becomes "1249", and "2,5 %" becomes "2.5%".
+func (p *Probe) Number(text string) (string, error) {
+	number, err := p.fields.numbers[0].amount(&schemas.Column{}, text)
+	if schemas.IsPercentage(text) {
+		number += schemas.PercentSign
+	}
+	return number, err
+}
+
+// UseOwnForm gives the column its format from Table.ColumnForms.
+func (p *Probe) UseOwnForm(form string) { p.fields.numbers[0].useOwnForm(form) }
 
 // LearnDateOrder infers the order of day and month from text, if the order is still unknown and the
 // date is unambiguous.

@@ -11,13 +11,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"math"
 	"path"
 	"slices"
 	"strings"
 
 	"choir.example/internal/data/readers/grid"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
 )
 
 // Is reports whether a file that starts with head is a zip archive, and so may be a workbook.
@@ -84,31 +84,15 @@ func (r *Reader) Close() { r.shared.close() }
 
 // list reads the zip archive's central directory.
 func (r *Reader) list() error {
-	directory := &meteredReader{r.file, 1 << 20} // 1 MiB is enough for thousands of entries
-	archive, err := zip.NewReader(directory, r.file.Size())
-	// ErrInsecurePath can be ignored, because nothing is extracted to disk.
-	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
-		return grid.ErrDamaged
+	archive, err := grid.OpenZip(r.file.SectionReader)
+	if err != nil {
+		return err
 	}
-	directory.left = math.MaxInt64
 	r.parts = map[string]*zip.File{}
 	for _, f := range archive.File {
 		r.parts[strings.ToLower(strings.ReplaceAll(f.Name, `\`, "/"))] = f
 	}
 	return nil
-}
-
-// meteredReader is an io.ReaderAt that fails once a byte budget is used up.
-type meteredReader struct {
-	r    io.ReaderAt
-	left int64
-}
-
-func (r *meteredReader) ReadAt(b []byte, at int64) (int, error) {
-	if r.left -= int64(len(b)); r.left < 0 {
-		return 0, grid.ErrDamaged
-	}
-	return r.r.ReadAt(b, at)
 }
 
 var errNoWorkbook = errors.New("the file is a zip archive but not an .xlsx workbook; extract it, " +
@@ -206,7 +190,7 @@ func (r *Reader) choose(name string) (sheet, error) {
 				return s, nil
 			}
 		}
-		return sheet{}, fmt.Errorf("the workbook has no sheet %.40q; set --sheet to one of %s", name,
+		return sheet{}, sheetError("the workbook has no sheet %.40q; set --sheet to one of %s", name,
 			names(r.sheets))
 	}
 	visible := slices.DeleteFunc(slices.Clone(r.sheets), func(s sheet) bool { return s.hidden })
@@ -214,7 +198,7 @@ func (r *Reader) choose(name string) (sheet, error) {
 		return visible[0], nil
 	}
 	if len(visible) > maxTried {
-		return sheet{}, fmt.Errorf("the workbook has %d sheets; choose one with --sheet", len(visible))
+		return sheet{}, sheetError("the workbook has %d sheets; choose one with --sheet", len(visible))
 	}
 	var filled []sheet
 	for _, s := range visible {
@@ -230,8 +214,12 @@ func (r *Reader) choose(name string) (sheet, error) {
 	case 1:
 		return filled[0], nil
 	}
-	return sheet{}, fmt.Errorf("the workbook has %d sheets with data; set --sheet to one of %s",
+	return sheet{}, sheetError("the workbook has %d sheets with data; set --sheet to one of %s",
 		len(filled), names(filled))
+}
+
+func sheetError(format string, args ...any) error {
+	return usererr.WithKind(fmt.Errorf(format, args...), validate.ErrSheet)
 }
 
 func (r *Reader) hasValues(s sheet) (bool, error) {
