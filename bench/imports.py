@@ -14,6 +14,7 @@ from __future__ import annotations
 import io
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -234,7 +235,11 @@ def write_files(choir: str, c: Case) -> None:
         Path("schema.yaml").write_text(json.dumps(written_schema(c)))
     else:
         c.title += ", drafted"
-        Path("schema.yaml").write_text(run(choir, "data", "schema", "--draft", "all.csv", "--label", "y").stdout)
+        command = ["data", "schema", "--draft", "all.csv", "--label", "y"]
+        draft = run(choir, *command)
+        if strong := re.findall(r"column (.+): possible label leakage", draft.stderr):
+            draft = run(choir, *command, *(f"--keep={name}" for name in strong))
+        Path("schema.yaml").write_text(draft.stdout)
 
 
 def difference(choir: str, c: Case) -> float:
