@@ -179,7 +179,7 @@ func atTheTill(_ float64, row []string) bool { return row[atChannel] == "till" }
 func inCents(field string) string            { return fmt.Sprintf("%.0f", 100*numberIn(field)) }
 func inGrams(field string) string            { return fmt.Sprintf("%.0f", 1000*numberIn(field)) }
 func inHundreds(field string) string         { return withComma(numberIn(field) / 100) }
-func asFraction(field string) string         { return withComma(numberIn(field) / 100) }
+func withoutSign(field string) string        { return withComma(numberIn(field)) }
 func inDollars(field string) string          { return "$" + withComma(numberIn(field)) }
 func inYen(field string) string              { return fmt.Sprintf("¥%.0f", 160*numberIn(field)) }
 func withFifteenDigits(field string) string  { return field[:15] + "0" }
@@ -257,8 +257,8 @@ var mistakes = []mistake{
 	{"euros divided once more", "amount", inField(atAmount, everywhere, inHundreds)},
 	{"grams", "weight", inField(atWeight, everywhere, inGrams)},
 	{"grams at the till", "weight", inField(atWeight, atTheTill, inGrams)},
-	{"fractions for percent", "discount", inField(atDiscount, everywhere, asFraction)},
-	{"fractions among percent", "discount", inField(atDiscount, secondHalf, asFraction)},
+	{"no percent signs", "discount", inField(atDiscount, everywhere, withoutSign)},
+	{"no percent signs from noon on", "discount", inField(atDiscount, secondHalf, withoutSign)},
 	{"dollars at the till", "shipping", inField(atShipping, atTheTill, inDollars)},
 	{"dollars", "shipping", inField(atShipping, everywhere, inDollars)},
 	{"yen", "shipping", inField(atShipping, everywhere, inYen)},
