@@ -18,7 +18,8 @@ import (
 
 // readImageSet reads a public data set of images, and converts it to CSV for the coordinators. The
 // images are resized to the schema's size. They are stored as PNG if the data set then fits within
-// limit bytes, and otherwise as JPEG of the highest quality that fits.
+// limit bytes, and otherwise as JPEG of the highest quality that fits. JPEG has only 8 bits, so
+// deeper images must fit as PNG.
 func readImageSet(
 	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, limit int,
 ) ([]byte, error) {
@@ -39,7 +40,7 @@ func readImageSet(
 	}
 	set, err := compress(plain.text.Bytes(), path, limit)
 	for _, quality := range []int{95, 85, 75} {
-		if err == nil {
+		if err == nil || schemas.ImageBits(schema) > 8 {
 			break
 		}
 		if set, err = asJPEG(plain.text.Bytes(), schema.ImageInput(), quality); err != nil {

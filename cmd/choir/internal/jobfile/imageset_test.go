@@ -84,3 +84,27 @@ func TestAPushKeepsThePixelsOfManyImages(t *testing.T) {
 		t.Error("the pixels differ")
 	}
 }
+
+func TestDeepImagesAreNeverStoredAsJPEG(t *testing.T) {
+	s := &schemas.Schema{Name: "scans", Unit: "image", Label: "cat", Image: []int{80, 80},
+		Columns: []schemas.Column{{Name: "image", Kind: "image", Bits: 10},
+			{Name: "cat", Kind: schemas.Boolean}}}
+	s.Complete()
+	pixels := make([]byte, 80*80)
+	rng := rand.New(rand.NewPCG(1, 2))
+	text := "image,cat\n"
+	for range 10 {
+		for i := range pixels {
+			pixels[i] = byte(i/80 + i%80 + rng.IntN(8))
+		}
+		text += imagefile.Text(pixels, imagefile.SizeOf(s.Image)) + ",yes\n"
+	}
+	path := filepath.Join(t.TempDir(), "scans.csv")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := readSet(path, s, "", readers.CSV{}, 20_000); err == nil ||
+		!strings.Contains(err.Error(), "of its 10 images would fit") {
+		t.Errorf("room for JPEG only: %v", err)
+	}
+}
