@@ -184,7 +184,3 @@ func (r *Release) answer(
 func (r *Release) Evaluate(x, y []float32) model.Evaluation {
 	return task.Evaluate(r.task, r.predictor, r.model.Network.Outputs(), x, y)
 }
-
-// Forecasts reports whether a model predicts a series from its history. Without that history, it
-// does not know the series' level or scale.
-func Forecasts(s *schemas.Schema) bool { return s.History != nil && s.History.Horizon != "" }

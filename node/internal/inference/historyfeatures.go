@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/predict/predictor"
 	"choir.example/node/internal/historycache"
 )
 
@@ -70,7 +69,7 @@ var errHistory = errors.New("history: the node cannot read its rows; see choir n
 // served with the prediction for a new customer than with none.
 func (h *historyFeatures) completeOnline(rows []schemas.Row, now time.Time) ([]string, error) {
 	warnings, err := h.complete(rows, now)
-	if errors.Is(err, errHistory) && !predictor.Forecasts(h.schema) {
+	if errors.Is(err, errHistory) && !schemas.IsForecast(h.schema) {
 		return []string{"history: the node cannot read its rows; predicted without them; see choir " +
 			"node status"}, nil
 	}

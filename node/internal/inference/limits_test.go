@@ -75,8 +75,8 @@ func TestBodiesAreReadBeforeTheScoringLock(t *testing.T) {
 			s.token.show(r)
 			r.Body = io.NopCloser(readerFunc(func([]byte) (int, error) {
 				read = true
-				if s.scoring.TryLock() {
-					s.scoring.Unlock()
+				if s.scoring.TryAcquire(1) {
+					s.scoring.Release(1)
 				} else {
 					t.Errorf("%s: a slow upload would block other batches", route)
 				}
@@ -99,6 +99,7 @@ func TestWorkStopsWhenTheClientHasLeft(t *testing.T) {
 	if len(s.recent.byID) != 0 || s.Servings()[0].Requests != 0 {
 		t.Errorf("%d predictions were made, and %+v counted", len(s.recent.byID), s.Servings())
 	}
+	s.scoring.TryAcquire(1) // another batch is running
 	if s.exclusively(left, func() error { return nil }) == nil {
 		t.Error("a batch ran")
 	}

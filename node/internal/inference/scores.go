@@ -90,16 +90,15 @@ func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 }
 
-// exclusively runs batch work, one request at a time, unless the client has left while it waited.
+// exclusively runs batch work, one request at a time. It stops waiting when the client leaves.
 // Callers read the request's body first, so that a slow upload holds up no other request.
 func (s *Server) exclusively(ctx context.Context, work func() error) error {
-	s.scoring.Lock()
-	// Unlock with defer. If the handler panics, net/http keeps the server running, and later
-	// batches must still be able to get the lock.
-	defer s.scoring.Unlock()
-	if err := ctx.Err(); err != nil {
+	if err := s.scoring.Acquire(ctx, 1); err != nil {
 		return err
 	}
+	// Unlock with defer. If the handler panics, net/http keeps the server running, and later
+	// batches must still be able to get the lock.
+	defer s.scoring.Release(1)
 	return work()
 }
 

@@ -98,7 +98,7 @@ func TestAPanicDoesNotBlockScoring(t *testing.T) {
 		scores(t, s, "personal", schemas.Row{30, 100, 0, 1, 0})
 		t.Error("no panic")
 	}()
-	if !s.scoring.TryLock() {
+	if !s.scoring.TryAcquire(1) {
 		t.Error("no further batch gets its turn")
 	}
 }

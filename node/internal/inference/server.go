@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -55,7 +56,7 @@ type Server struct {
 	bodies, batches memoryLimiter
 	stats           servingStats
 	// held during batch prediction, so that only one batch runs at a time
-	scoring sync.Mutex
+	scoring *semaphore.Weighted
 	// current maps each model name to its served release. Writers replace the whole map with a
 	// modified copy, so readers need no lock.
 	current  atomic.Pointer[map[string]*release]
@@ -134,7 +135,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		deps.Histories = &historycache.Cache{}
 	}
 	s := &Server{deps: deps, recent: newRecentPredictions(),
-		skipped: map[string]uint64{}}
+		skipped: map[string]uint64{}, scoring: semaphore.NewWeighted(1)}
 	s.recent.maxBytes, s.images = deps.RememberedBytes, newImageLimiter(readers.Room{}.Bytes())
 	s.bodies, s.batches = newMemoryLimiters(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -38,7 +40,7 @@ func testDeps(log io.Writer) Deps {
 // bareServer returns a server without ports.
 func bareServer(t testing.TB) *Server {
 	s := &Server{deps: testDeps(io.Discard), recent: newRecentPredictions(),
-		skipped: map[string]uint64{}}
+		skipped: map[string]uint64{}, scoring: semaphore.NewWeighted(1)}
 	s.current.Store(&map[string]*release{})
 	return s
 }

@@ -285,7 +285,7 @@ func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) e
 		o.truncatedTexts += a.Cut
 		o.notes = mergeNotes(o.notes, a.Notes)
 		o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
-		if o.lacksHistory && len(b.values) > 0 && predictor.Forecasts(o.scorer.Schema) && !o.asIs {
+		if o.lacksHistory && len(b.values) > 0 && schemas.IsForecast(o.scorer.Schema) && !o.asIs {
 			return usererr.WithHint(errors.New("a model file has no earlier rows to forecast from"),
 				"predict with a node, or add the history features as columns; for new items, add --as-is")
 		}
@@ -353,7 +353,7 @@ func (o *predictionWriter) writeAbortRow(err error) error {
 }
 
 func (o *predictionWriter) warn(t *cli.Terminal) {
-	if o.lacksHistory && !predictor.Forecasts(o.scorer.Schema) {
+	if o.lacksHistory && !schemas.IsForecast(o.scorer.Schema) {
 		fmt.Fprintf(t.Err, "warning: %s\n", predictor.NoHistory)
 	}
 	for _, note := range o.notes {
