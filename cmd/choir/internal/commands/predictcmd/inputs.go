@@ -136,12 +136,15 @@ func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, er
 		if slices.ContainsFunc(out, func(in tensorView) bool { return in.Name == key }) {
 			return nil, usererr.Usage(fmt.Sprintf("%s is given twice", key), "")
 		}
-		v, err := parseInput(known[i].Datatype, value)
+		datatype := known[i].Datatype
+		if schemas.IsPercentage(value) { // only the model's schema knows its scale
+			datatype = "BYTES"
+		}
+		v, err := parseInput(datatype, value)
 		if err != nil {
 			return nil, usererr.Usage(fmt.Sprintf("%s is %q; expected %v", key, value, err), "")
 		}
-		out = append(out, tensorView{Name: key, Datatype: known[i].Datatype, Shape: []int{1},
-			Data: []any{v}})
+		out = append(out, tensorView{Name: key, Datatype: datatype, Shape: []int{1}, Data: []any{v}})
 	}
 	if len(out) == 0 {
 		return nil, usererr.Usage("no inputs were given",

@@ -41,3 +41,11 @@ func TestEachShopGetsTheIdentifiersOfItsRows(t *testing.T) {
 		t.Errorf("%q, %v", &out, err)
 	}
 }
+
+func TestAPercentageIsSentAsText(t *testing.T) {
+	known := []tensorView{{Name: "discount", Datatype: "FP64"}}
+	got, err := parseInputs(known, nil, []string{"discount=10%"})
+	if err != nil || got[0].Datatype != "BYTES" || got[0].Data[0] != "10%" {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
