@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
@@ -130,8 +131,8 @@ func (rs *Rounds) loadSchema(ctx context.Context, spec *choirv1.JobSpec) error {
 
 const newJobHint = "submit a new job with a different name"
 
-// checkSameTask returns an error if a job's new settings (`next`) change its table, its label or
-// its privacy unit. Adding or removing the schema is also an error.
+// checkSameTask returns an error if a job's new settings (`next`) change its table, its label, its
+// privacy unit or a column's scale. Adding or removing the schema is also an error.
 func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 	was, now := p.Schema, next.Schema
 	switch {
@@ -151,6 +152,10 @@ func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 			"the unit, or %s",
 			was.Unit, now.Unit,
 			newJobHint)
+	case schemas.OtherScale(was, now) != "":
+		return fmt.Errorf("only one of the job's schema and the new one has percent: true in column "+
+			"%s, so their numbers differ a hundredfold; keep that key as it was, or %s",
+			schemas.OtherScale(was, now), newJobHint)
 	}
 	return nil
 }

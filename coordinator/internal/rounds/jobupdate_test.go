@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -72,4 +73,20 @@ func TestAnUpdateBeginsAtOnceAfterARecall(t *testing.T) {
 			t.Errorf("after a recall it begins at %d, want now", at)
 		}
 	})
+}
+
+func TestAnUpdateCannotChangeTheScaleOfAColumn(t *testing.T) {
+	with := func(percent bool) *ParsedJob {
+		p := &ParsedJob{}
+		p.Schema = &schemas.Schema{Label: "y", Columns: []schemas.Column{
+			{Name: "discount", Kind: schemas.Numeric, Percent: percent}, {Name: "y", Kind: schemas.Boolean}}}
+		return p
+	}
+	if err := with(true).checkSameTask(with(true)); err != nil {
+		t.Error(err)
+	}
+	err := with(false).checkSameTask(with(true))
+	if err == nil || !strings.Contains(err.Error(), "percent: true in column discount") {
+		t.Errorf("the update was accepted, or for another reason: %v", err)
+	}
 }

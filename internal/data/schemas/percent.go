@@ -42,3 +42,13 @@ func CheckPercentage(c *Column, text string, x float64) error {
 	return fmt.Errorf("%s is a percentage, but the column lacks percent: true and expects values up "+
 		"to %v; write 10%% as 0.1", Quoted(text), c.Max)
 }
+
+// OtherScale returns the name of a column in which only one of two schemas reads 50% as 0.5, or "".
+func OtherScale(a, b *Schema) string {
+	for _, c := range a.Columns {
+		if k := b.column(c.Name); k >= 0 && c.Kind == b.Columns[k].Kind && c.Percent != b.Columns[k].Percent {
+			return c.Name
+		}
+	}
+	return ""
+}

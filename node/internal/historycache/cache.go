@@ -4,6 +4,7 @@
 package historycache
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -47,6 +48,8 @@ type Lookup struct {
 	job   *schemas.Schema
 	key   key
 	own   *schemas.Schema // the table's schema when the lookup was made
+	// misfit is set if the job would misread the table's numbers.
+	misfit error
 }
 
 // Lookup returns nil if the job's schema has no history features. A nil table has no rows.
@@ -65,7 +68,21 @@ func (c *Cache) Lookup(table *store.Store, job *schemas.Schema) *Lookup {
 	if h.Totals {
 		k.entities += fmt.Sprintf(" %q %q", h.Horizon, h.Plans)
 	}
-	return &Lookup{history.NewRecipe(job), totals.NewRecipe(job), c, job, k, own}
+	return &Lookup{history.NewRecipe(job), totals.NewRecipe(job), c, job, k, own, checkScale(own, job)}
+}
+
+// ErrOtherScale means that a table was replaced by one whose numbers a model would misread.
+var ErrOtherScale = errors.New("the table and the model read percentages differently")
+
+func checkScale(table, job *schemas.Schema) error {
+	if table == nil {
+		return nil
+	}
+	if name := schemas.OtherScale(table, job); name != "" {
+		return fmt.Errorf("%w in column %s; train a new job, or give the table the model's schema",
+			ErrOtherScale, name)
+	}
+	return nil
 }
 
 func schemaOf(table *store.Store) *schemas.Schema {
@@ -85,6 +102,9 @@ func (l *Lookup) With(use func(*history.Index)) error {
 	if l.key.table == nil {
 		use(history.NewIndex(l.job))
 		return nil
+	}
+	if l.misfit != nil {
+		return l.misfit
 	}
 	f := l.cache.follower(l.key)
 	f.mu.Lock()

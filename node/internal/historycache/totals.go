@@ -34,6 +34,9 @@ func (l *Lookup) Totals() (Totals, error) {
 	if !schemas.HasTotals(l.own) { // only a table's owner can allow them
 		return Totals{Table: totals.Of(l.job, time.Time{})}, nil
 	}
+	if l.misfit != nil {
+		return Totals{}, l.misfit
+	}
 	f := l.cache.follower(l.key)
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,6 +1,7 @@
 package historycache
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -74,4 +75,27 @@ func TestTotalsFollowTheLines(t *testing.T) {
 	want("deleting an import that a later one repeats", "[2 8 0 1 2]")
 	must(table.Delete(table.List()[1].ID))
 	want("deleting the later one", "[NaN NaN NaN 2 8]")
+}
+
+func TestAModelReadsNoHistoryOnAnotherScale(t *testing.T) {
+	schema := func(percent bool) *schemas.Schema {
+		s := &schemas.Schema{Name: "lines", Unit: "line", Label: "n", Grow: true,
+			History: &schemas.History{By: []string{"item"}, Horizon: "2d", Step: "1d", Totals: true,
+				Plans: []string{"discount"}},
+			Columns: []schemas.Column{{Name: "at", Kind: schemas.Time}, {Name: "item", Entity: true},
+				{Name: "discount", Kind: schemas.Numeric, Max: 50, Percent: percent},
+				{Name: "n", Kind: schemas.Numeric, Max: 50}}}
+		s.Complete()
+		return s
+	}
+	table := storetest.Tables(t, t.TempDir()).Main()
+	if err := table.SetSchema(schema(true)); err != nil {
+		t.Fatal(err)
+	}
+	for percent, want := range map[bool]error{true: nil, false: ErrOtherScale} {
+		_, err := new(Cache).Lookup(table, schema(percent).WithoutKeys()).Totals()
+		if !errors.Is(err, want) {
+			t.Errorf("percent %v: %v, want %v", percent, err, want)
+		}
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/data/totals"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
+	"choir.example/node/internal/historycache"
 )
 
 // forecast handles GET and POST /v2/models/NAME/forecast. Like the scoring of a file, it yields to
@@ -73,6 +74,9 @@ func (f *forecaster) answer(ctx context.Context, plans []byte) error {
 		return err
 	}
 	t, err := l.Totals()
+	if errors.Is(err, historycache.ErrOtherScale) {
+		return newRequestError(failedHistory, err)
+	}
 	if err != nil {
 		return err
 	}

@@ -57,6 +57,9 @@ func (h *historyFeatures) complete(rows []schemas.Row, now time.Time) (warnings 
 	if err == nil {
 		warnings, err = l.Complete(rows, now)
 	}
+	if errors.Is(err, historycache.ErrOtherScale) {
+		return nil, newRequestError(failedHistory, err)
+	}
 	if err != nil {
 		return nil, newRequestError(failedHistory, errHistory)
 	}

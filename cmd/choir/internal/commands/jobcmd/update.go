@@ -49,11 +49,11 @@ narrows the job terms, it cannot be withdrawn, and no round starts without it. T
 keep_releases apply at once, and need no approval.
 
 If the schema or architecture changes, the next run trains from scratch. Its model must still beat
-the served model, if the two are comparable. The name, model, table and label cannot change, and
-privacy protection cannot be weakened. An update that exceeds the approved terms waits for an
-officer's approval, while the job continues with its old settings. Stronger secure aggregation
-settings end a run in progress, and enabling secure aggregation waits for choir job regroup. If you
-use --schema, also set that schema in the job file.
+the served model, if the two are comparable. The name, model, table and label cannot change,
+nor can a column's percent key, and privacy protection cannot be weakened. An update that exceeds
+the approved terms waits for an officer's approval, while the job continues with its old settings.
+Stronger secure aggregation settings end a run in progress, and enabling secure aggregation waits
+for choir job regroup. If you use --schema, also set that schema in the job file.
 
 --merge reads drafts, or the files that owners write with choir data schema -o json. Later updates
 keep merged and proposed values, except in the columns that --reset names. Every update first lists
