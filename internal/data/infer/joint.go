@@ -427,7 +427,6 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	}
 	how, table := readers.StreamBaskets(e.how), s
 	how.Earlier = &dialects.Dialect{}
-	how.Review = &validate.Review{Strict: true}
 	if schemas.HasPending(s.LabelColumn()) {
 		how = readers.KeepPending(how)
 	}

@@ -11,7 +11,7 @@ import (
 // validateFile checks the columns of the draft schema in the same way as an import would. Problems
 // in ignored columns produce at most a warning, never an error.
 func (d *drafter) validateFile(out *Draft) error {
-	r := validate.Review{Strict: true}
+	var r validate.Review
 	var all []validate.Warning
 	for _, p := range d.columns {
 		found := validate.AppendDistinct(p.warnings, r.CheckColumn(p.name, &p.checks, d.how.AsIs))

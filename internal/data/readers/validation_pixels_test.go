@@ -44,7 +44,7 @@ func TestOnlyTheScaleOfMostPixelsIsChecked(t *testing.T) {
 		return readers.FormatCSV.Read(strings.NewReader(file), "f", s, readers.CSV{Review: r},
 			func(_ int, row schemas.Row) error { each(row); return nil })
 	}
-	first := &validate.Review{Strict: true}
+	first := &validate.Review{}
 	skipped, err := read(pixelFile(1), first, func(row schemas.Row) {
 		for k, c := range s.Columns[:6] {
 			past[c.Name].Number(row[k], 1)
@@ -53,7 +53,7 @@ func TestOnlyTheScaleOfMostPixelsIsChecked(t *testing.T) {
 	if err != nil || len(skipped.Warnings) > 0 || len(first.Notes) > 0 {
 		t.Errorf("a dark edge: %v, warnings %q, notes %v", err, skipped.Warnings, first.Notes)
 	}
-	_, err = read(pixelFile(1./255), &validate.Review{Strict: true, Past: past},
+	_, err = read(pixelFile(1./255), &validate.Review{Past: past},
 		func(schemas.Row) {})
 	if !errors.Is(err, validate.ErrRejected) {
 		t.Errorf("pixels from 0 to 1 after ones from 0 to 255: %v", err)

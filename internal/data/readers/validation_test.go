@@ -152,6 +152,19 @@ func TestDraftValidatesOnlyTheColumnsThatItTakes(t *testing.T) {
 	}
 }
 
+func TestAChangeOfScaleStopsAFileWithoutATable(t *testing.T) {
+	s := cellSchema(t, "", `{"name":"x","kind":"numeric","max":1e6}`)
+	file := "x,y\n" + strings.Repeat("12.5,1\n19.99,0\n", 30) + strings.Repeat("1250,1\n1999,0\n", 30)
+	_, err := datatest.RowsOf(strings.NewReader(file), s, readers.CSV{})
+	if !errors.Is(err, validate.ErrRejected) || !strings.Contains(err.Error(), "f:62: column x") {
+		t.Errorf("got %v", err)
+	}
+	rows, err := datatest.RowsOf(strings.NewReader(file), s, readers.CSV{AsIs: true})
+	if err != nil || len(rows) != 120 {
+		t.Errorf("with AsIs: %d rows, %v", len(rows), err)
+	}
+}
+
 func TestDraftChecksTheHeader(t *testing.T) {
 	rows, _ := datatest.TillRows(1, 40)
 	spare := strings.ReplaceAll(rows, "\n", ",,\n")

@@ -65,8 +65,8 @@ type Level int
 // The levels of warnings.
 const (
 	Possible Level = iota // weak evidence; never rejects the file
-	Likely                // statistics suggest an error; rejects the file if Review.Strict is set
-	Certain               // cells would be misread; always rejects the file
+	Likely                // statistics suggest an error; rejects the file
+	Certain               // cells would be misread; rejects the file
 )
 
 // ID identifies the warning independently of its text.
@@ -93,10 +93,9 @@ var (
 )
 
 // Review holds the inputs and results of validating one file. A zero Review has no history of
-// earlier imports, and rejects a file only for warnings of the highest level ([Certain]).
+// earlier imports.
 type Review struct {
-	Past   map[string]*History // history per column; read-only
-	Strict bool                // also reject the file for warnings of level `Likely`
+	Past map[string]*History // history per column; read-only
 	// Recent holds, per column, the numbers that arrived just before this file. It is used when
 	// rows arrive in small batches.
 	Recent map[string][]float64
@@ -143,7 +142,7 @@ func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []strin
 	for _, w := range all {
 		switch {
 		case asIs && w.Kind != Notation:
-		case w.Level == Certain || w.Level == Likely && r.Strict:
+		case w.Level >= Likely:
 			stops = append(stops, w.Text(file))
 		default:
 			r.Warned, warnings = append(r.Warned, w), append(warnings, w.Text(file))

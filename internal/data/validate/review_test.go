@@ -11,16 +11,16 @@ import (
 func TestDecide(t *testing.T) {
 	for _, c := range []struct {
 		Warning
-		strict, asIs, rejected, warned bool
+		asIs, rejected, warned bool
 	}{
-		{Warning: Warning{Level: Possible}, strict: true, warned: true},
-		{Warning: Warning{Level: Likely}, warned: true},
-		{Warning: Warning{Level: Likely}, strict: true, rejected: true},
+		{Warning: Warning{Level: Possible}, warned: true},
+		{Warning: Warning{Level: Likely}, rejected: true},
+		{Warning: Warning{Level: Likely}, asIs: true},
 		{Warning: Warning{Level: Certain}, rejected: true},
 		{Warning: Warning{Level: Certain}, asIs: true},
 		{Warning: Warning{Kind: Notation}, asIs: true, warned: true},
 	} {
-		r := Review{Strict: c.strict}
+		var r Review
 		texts, err := r.Decide("f", []Warning{c.Warning}, c.asIs)
 		if errors.Is(err, ErrRejected) != c.rejected || (len(texts) == 1) != c.warned ||
 			len(r.Warned) != len(texts) {

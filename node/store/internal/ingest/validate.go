@@ -14,7 +14,7 @@ func (im *Importer) fileValidator() *validate.Review {
 	sn := im.table.Snapshot()
 	defer sn.Close()
 	past, _ := columnHistory(sn)
-	review := &validate.Review{Past: past, Strict: true, Keyed: true}
+	review := &validate.Review{Past: past, Keyed: true}
 	review.Newest, review.Daily = newestTime(sn)
 	return review
 }
@@ -42,7 +42,7 @@ func (f *fileWriter) validateMerged(p *planner, done *Imported) error {
 			all[i].Part, all[i].Line = (*place)(d.Line)
 		}
 	}
-	own := validate.Review{Strict: review.Strict}
+	var own validate.Review
 	warnings, err := own.Decide(f.src.Name, all, asIs)
 	review.Warned = append(review.Warned, own.Warned...)
 	done.Skipped.Warnings = append(done.Skipped.Warnings, warnings...)
@@ -56,7 +56,7 @@ func (f *fileWriter) causeOf(refusal error) error {
 	if review == nil || !errors.Is(refusal, ErrUndeclared) && !errors.Is(refusal, ErrOtherSource) {
 		return refusal
 	}
-	own := validate.Review{Strict: review.Strict}
+	var own validate.Review
 	_, err := own.Decide(f.src.Name, review.Held, f.src.CSV.AsIs)
 	return cmp.Or(err, refusal)
 }
@@ -94,7 +94,7 @@ func (im *Importer) batchValidator() *validate.Review {
 		}
 		m.stop = sn.AfterErase(m.clear)
 	}
-	return &validate.Review{Past: m.past, Recent: m.recent, Strict: true}
+	return &validate.Review{Past: m.past, Recent: m.recent}
 }
 
 // invalidate marks the cached statistics as outdated. They are reloaded from the stored rows when
