@@ -243,6 +243,9 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := c.checkRenamed(out.Schema); err != nil {
+		return nil, nil, err
+	}
 	if err := c.checkUnits(out.Schema); err != nil {
 		return nil, nil, err
 	}

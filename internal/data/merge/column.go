@@ -73,8 +73,7 @@ func preferring(uses []use, condition func(use) bool) []use {
 // ignored it because it holds personal data or reveals the label, so one objection suffices.
 func (m *merger) isInput(c *column) bool {
 	name := c.names[0]
-	kept := slices.ContainsFunc(m.Keep, func(kept string) bool { return m.find(kept) == c })
-	if c.ignoredBy != nil && !kept {
+	if c.ignoredBy != nil && !m.isKept(c) {
 		m.warn("column %s is not an input, because it is ignored in %s; read the reason there, and "+
 			"pass --keep %[1]q to use it", name, strings.Join(c.ignoredBy, ", "))
 		return false

@@ -15,7 +15,7 @@ import (
 type Options struct {
 	Name   string   // the merged schema's name
 	Ignore []string // columns to leave out
-	Keep   []string // columns to use although some drafts ignore them
+	Keep   []string // columns to use although some drafts ignore them or may have renamed them
 	AsIs   bool     // accept labels that may mean different things to the parties
 	// History and Horizon override those of the drafts. See infer.Choices.
 	History []string
@@ -76,6 +76,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 			m.out.Ignore = append(m.out.Ignore, c.names...)
 		}
 	}
+	m.checkRenamed()
 	if m.conflicts != nil {
 		return nil, nil, errors.Join(m.conflicts...)
 	}

@@ -32,6 +32,7 @@ func parse(t *testing.T, text string) *schemas.Schema {
 
 func TestDrafts(t *testing.T) {
 	const number, flag = "{name: c, kind: numeric, max: 5}", "{name: c, kind: boolean}"
+	const renamed = "{name: d, kind: numeric, max: 5}"
 	const label, hashed = "|label: c", "{name: c, kind: id, hashed: true, max: 99}"
 	const text = "{name: c, kind: text, length: 8, buckets: 99, words: 1}"
 	list := func(of string) string { return "{name: c, kind: category, categories: [" + of + "]}" }
@@ -115,6 +116,16 @@ func TestDrafts(t *testing.T) {
 			want: number},
 		"unknown option": {options: Options{Keep: []string{"z"}}, want: "conflict", message: "--keep"},
 		"one party lacks": {b: "{name: c, kind: boolean, required: true}", want: flag,
+			message: "missing from a"},
+		"renamed": {a: number, b: renamed, want: "conflict",
+			message: "column c of a and column d of b may be one column"},
+		"renamed, with an alias": {a: "{name: c, kind: numeric, max: 5, aliases: [d]}", b: renamed,
+			want: "{name: c, kind: numeric, max: 5, aliases: [d]}"},
+		"not renamed, and kept": {a: number, b: renamed, options: Options{Keep: []string{"d"}},
+			want: number + ", " + renamed, message: "missing from a"},
+		"not renamed, and ignored": {a: number, b: renamed, options: Options{Ignore: []string{"d"}},
+			want: number + "|ignore: [d]", message: "missing from b"},
+		"own columns of two kinds": {a: flag, b: renamed, want: flag + ", " + renamed,
 			message: "missing from a"},
 		"other words for an outcome": {a: lost, b: status("oneOf: [weg], noneOf: [da], pending: [bald]"),
 			want: status("oneOf: [lost, weg], noneOf: [paid, sent, da], pending: [bald]")},

@@ -33,7 +33,7 @@ type Command struct {
 	Parties int      `help:"How many parties must join before training starts. Default: the number of drafts." placeholder:"N"`
 	Plain   bool     `help:"Do not use secure aggregation. The coordinators then see each party's updates."`
 	Ignore  []string `help:"Leave out this column. Can be repeated." placeholder:"COLUMN" sep:"none"`
-	Keep    []string `help:"Use this column although some drafts ignore it. Can be repeated." placeholder:"COLUMN" sep:"none"`
+	Keep    []string `help:"Use this column although some drafts ignore it, or seem to have another name for it. Can be repeated." placeholder:"COLUMN" sep:"none"`
 	History []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Default: those of all drafts." placeholder:"ENTITY"`
 	Horizon string   `help:"How far ahead to forecast: a number of steps, or a duration such as 7d. Default: the longest horizon of the drafts." placeholder:"N"`
 	AsIs    bool     `help:"Merge drafts whose labels have no class in common, or of which only some list the false values."`
