@@ -51,13 +51,16 @@ func (c *collection) checkOwnerInAll(owner *sharedColumn) error {
 	return nil
 }
 
-// setOwnerAndKey sets the schema's owner column, if any, and then its key column. An automatically
-// detected owner column might prevent the files from being imported. In that case, the schema gets
-// no owner column, and a warning is added.
+const absentOwnerHint = "add the column with empty cells, or rename it if that file has another " +
+	"name for it; or pass --owner none, and no customer's rows can be erased"
+
+// setOwnerAndKey sets the schema's owner column, if any, and then its key column. It returns an
+// error if the owner column prevents a file from being imported, because only the caller may give
+// up erasure.
 func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	if k := slices.IndexFunc(out.Schema.Columns, isOwner); k >= 0 && c.events {
 		if err := c.checkOwnerInAll(c.column(out.Schema.Columns[k].Name)); err != nil {
-			return usererr.WithHint(err, "add the column with empty cells, or pass --owner none")
+			return usererr.WithHint(err, absentOwnerHint)
 		}
 	}
 	owner := c.chooseOwner(all, out)
@@ -68,18 +71,18 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 		}
 		return c.setKey(all, out)
 	}
+	if err := c.checkOwnerInAll(owner); err != nil {
+		return usererr.WithHint(err, absentOwnerHint)
+	}
 	with, skipBad := *out, map[*nodeFile]int{}
 	for _, e := range c.files {
 		skipBad[e] = e.how.SkipBad
 	}
 	c.setOwner(&with, owner)
-	refusal := c.checkOwnerInAll(owner)
-	if refusal == nil {
-		if err := c.skipOtherOwners(&with); err != nil {
-			return err
-		}
-		refusal = c.setKey(all, &with)
+	if err := c.skipOtherOwners(&with); err != nil {
+		return err
 	}
+	refusal := c.setKey(all, &with)
 	if refusal == nil {
 		c.explainOwner(all, &with, owner)
 		*out = with
@@ -88,12 +91,15 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	if c.choices.Owner != "" {
 		return refusal
 	}
+	// Name --owner only if the files can be imported without the owner column.
 	for e, n := range skipBad {
 		e.how.SkipBad = n
 	}
-	out.Warnings = append(out.Warnings, fmt.Sprintf(
-		"column %s seems to identify customers, but cannot be the owner column: %v", owner.name, refusal))
-	return c.setKey(all, out)
+	if err := c.setKey(all, out); err != nil {
+		return err
+	}
+	return fmt.Errorf("column %s seems to identify customers, but cannot be the owner column (with "+
+		"--owner none, their rows cannot be erased): %w", owner.name, refusal)
 }
 
 // chooseOwner returns the ignored column that should become the owner column, or nil if there is

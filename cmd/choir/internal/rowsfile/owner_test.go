@@ -14,6 +14,7 @@ func recurring(pattern string) func(int) string {
 func TestOwnerOfAChain(t *testing.T) {
 	// Each customer's three rows cover all label values, so the id does not predict the label.
 	customers := with("customer_id", recurring("C%d"))
+	rounded := with("customer_id", recurring("482630123456%d0000"))
 	two := with("account,user_id", recurring("A%[1]d,U%[1]d"))
 	unknown := with("loyalty_tag,town", func(i int) string {
 		if i < 3 {
@@ -43,7 +44,10 @@ func TestOwnerOfAChain(t *testing.T) {
 		"another name in one file": {files: []string{customers, with("Customer ID", recurring("D%d"))},
 			owner: "customer_id", has: "aliases: [Customer ID]", not: "ignore"},
 		"absent in one file": {files: []string{customers, labelled("yes no")},
-			warned: "cannot be the owner column: b.csv has no column customer_id"},
+			refusal: "b.csv has no column customer_id"},
+		"absent in one file, and given up": {flag: "none", files: []string{customers, labelled("yes no")}},
+		"rounded":                          {files: []string{rounded}, refusal: "--owner none"},
+		"rounded, and given up":            {flag: "none", files: []string{rounded}},
 		"guests": {files: []string{strings.Replace(customers, "C1000", "", 2)}, owner: "customer_id",
 			not: "owner: true, required", warned: "column customer_id is empty in 2 rows"},
 		"also the key": {files: []string{rows("customer_id,total,back", 120, func(i int) string {
