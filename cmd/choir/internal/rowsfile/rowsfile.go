@@ -27,7 +27,7 @@ type Flags struct {
 	Numbers      string `help:"Number format of the file. Pass one of these examples: 1249.5 or 1249,5 or 1,249.5 or 1.249,5. Required if the file is ambiguous." placeholder:"EXAMPLE" group:"Data file format:"`
 	DecimalComma bool   `help:"The same as --numbers 1249,5." group:"Data file format:"`
 	Dates        string `help:"Order of day and month in dates such as 03/04/2026: day-first or month-first. Required unless a date near the start of the file is unambiguous." placeholder:"ORDER" group:"Data file format:"`
-	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the zone of the table or schema, otherwise UTC." placeholder:"ZONE" group:"Data file format:"`
+	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the --zone of an earlier import, the zone of the table or schema, or UTC." placeholder:"ZONE" group:"Data file format:"`
 	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field is always a missing value." placeholder:"WORDS" group:"Data file format:"`
 	Positive     string `help:"The label value that means true, for a boolean label. For example, pass ja for the values ja and nein, or 2 for the values 1 and 2. When a schema is drafted, this may be several of the label's values, separated by commas." placeholder:"WORD" group:"Data file format:"`
 	Encoding     string `help:"Encoding of text that is not Unicode, such as windows-1252, gbk or shift_jis." placeholder:"NAME" group:"Data file format:"`
