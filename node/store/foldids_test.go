@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"choir.example/node/internal/nodetest"
@@ -17,11 +18,7 @@ func TestATableKeepsItsSpellingOfIDs(t *testing.T) {
 				setting)))
 			f.ok(err)
 			file := fmt.Sprintf("who,items,amount\n77.0,%d,1\nAda\u00a0L,%[1]d,1\n", n)
-			done, err := f.take(file, false)
-			f.ok(err)
-			if warned := len(done.Skipped.Warnings) > 0; warned == folds {
-				t.Errorf("foldIds %v: warnings %q", folds, done.Skipped.Warnings)
-			}
+			f.passes(file, false)
 		}
 		if got := f.named("t").Schema().FoldIDs; got != folds {
 			t.Errorf("foldIds changed to %v", got)
@@ -31,5 +28,39 @@ func TestATableKeepsItsSpellingOfIDs(t *testing.T) {
 				t.Errorf("foldIds %v: %q owns %+v", folds, id, owned)
 			}
 		}
+	}
+}
+
+func TestAnotherSpellingOfIDsStopsAFile(t *testing.T) {
+	type file struct {
+		ids     string
+		refusal string // if set, the file is then imported with AsIs
+	}
+	const float, integer = "this id has a decimal point", "this id has no decimal point"
+	for name, files := range map[string][]file{
+		"always integers": {{ids: "77"}, {ids: "78 C1.0"}},
+		"always floats":   {{ids: "77.0"}, {ids: "78.0"}, {ids: "guest"}, {ids: "79.0"}},
+		"floats are confirmed once": {{ids: "77"}, {"77.0", "day.csv:2: column who: " + float},
+			{ids: "78.0"}},
+		"integers after floats": {{ids: "77.0"}, {"77", integer}, {ids: "78"}, {ids: "79.0"}},
+		"both in one file":      {{"77 77.0", "some ids have a decimal point"}, {ids: "78 79.0"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &till{forgetful: newForgetful(t)}
+			_, err := f.SetSchema("t", nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"amount",
+				"columns":[{"name":"who","kind":"id",`+hashedOwner+`},
+				{"name":"items","kind":"numeric","max":9},{"name":"amount","kind":"numeric","max":9}]}`))
+			f.ok(err)
+			for n, one := range files {
+				text := "who,items,amount\n"
+				for id := range strings.FieldsSeq(one.ids) {
+					text += fmt.Sprintf("%s,%d,1\n", id, n)
+				}
+				if one.refusal != "" {
+					f.refuses(text, one.refusal)
+				}
+				f.passes(text, one.refusal != "")
+			}
+		})
 	}
 }

@@ -75,7 +75,7 @@ func TestSpellingsOfAnID(t *testing.T) {
 			s := cellSchema(t, "", `{"name":"x",`+c.column+`},{"name":"z","kind":"boolean"}`)
 			s.FoldIDs = folds
 			rows, err := datatest.RowsOf(strings.NewReader("x,z,y\n"+c.id+",1,1\n"+c.other+",1,1\n"), s,
-				readers.CSV{})
+				readers.CSV{AsIs: !folds})
 			if err != nil {
 				t.Fatal(err)
 			}

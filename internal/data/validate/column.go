@@ -10,6 +10,7 @@ type Column struct {
 	magnitudes histogram
 	units      units
 	ids        ids
+	spelling   spelling
 
 	missing   int  // number of rows in which the value is missing
 	firstLine int  // first line on which the column's value is 0 or missing
@@ -75,7 +76,8 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	default:
 		warning = jump
 	}
-	for _, w := range []*Warning{warning, c.ids.check(past, asIs, &note)} {
+	for _, w := range []*Warning{warning, c.ids.check(past, asIs, &note),
+		c.spelling.check(past, asIs, &note)} {
 		if w != nil {
 			w.Column = name
 			all = append(all, *w)

@@ -15,7 +15,11 @@ type Note struct {
 	// Digits describes the column's ids that have more than 15 digits. It is digitsKept if those
 	// ids were intact. It is digitsZero if they looked rounded but the node owner accepted them.
 	Digits string `json:"digits,omitempty"`
-	Jumped bool   `json:"jumped,omitempty"` // a jump in scale was detected
+	// FloatIDs is true if the table's hashed ids are written like 77.0. MixedIDs is true if the node
+	// owner has accepted both 77 and 77.0.
+	FloatIDs bool `json:"float_ids,omitempty"`
+	MixedIDs bool `json:"mixed_ids,omitempty"`
+	Jumped   bool `json:"jumped,omitempty"` // a jump in scale was detected
 	// the node owner confirmed that the new scale is correct
 	Confirmed bool `json:"confirmed,omitempty"`
 	// the scale changed in only some rows, so both scales are valid
@@ -48,6 +52,8 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 		old := all[name]
 		old.Units, old.Digits = cmp.Or(note.Units, old.Units), cmp.Or(note.Digits, old.Digits)
 		old.Void, old.Absent = old.Void || note.Void, old.Absent || note.Absent
+		old.FloatIDs = old.FloatIDs || note.FloatIDs
+		old.MixedIDs = old.MixedIDs || note.MixedIDs
 		if note.Units != "" {
 			old.Former = note.Former
 		}
@@ -72,6 +78,8 @@ type History struct {
 	Bound float64
 
 	units, former, digits string
+	floatIDs, mixedIDs    bool             // see Note
+	hashes                map[float64]bool // a sample of the stored ids; see Hash
 	// `since` holds the column's values from after the last confirmed jump in scale, and `before`
 	// holds the earlier values. Both scales are accepted until later imports show whether the jump
 	// is permanent.
@@ -115,6 +123,8 @@ func (p *History) StartImport(note Note) {
 		p.units, p.former = note.Units, note.Former
 	}
 	p.digits = cmp.Or(p.digits, note.Digits)
+	p.floatIDs = p.floatIDs || note.FloatIDs
+	p.mixedIDs = p.mixedIDs || note.MixedIDs
 	p.wasEmpty = p.wasEmpty || note.Void || p.currentFill.isEmpty()
 	p.currentFill, p.from, p.absent = fillRate{}, note.Since, note.Absent
 	switch {

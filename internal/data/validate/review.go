@@ -57,6 +57,7 @@ const (
 	Keys                  // different rows may have the same value in the key column
 	Emptied               // all numbers of a column are now 0 or missing
 	Dates                 // day and month may be swapped
+	Spelling              // an id may be written both as 77 and as 77.0
 )
 
 // Level is the strength of the evidence for a warning.

@@ -26,7 +26,8 @@ type fieldParser struct {
 	numbers        []numberParser       // one parser per column
 	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
 	// floatIDs holds, for each column of hashed ids, the first id that was written as a float, such
-	// as 77.0. It is quoted in a warning.
+	// as 77.0. It is quoted in a warning, and only set for predictions: unlike a table, a model does
+	// not know how its ids were written.
 	floatIDs []string
 	// openCounts holds two counts for each open category column: the number of values read, and how
 	// many of them are not listed as categories.
@@ -118,7 +119,8 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	// a different hash in new rows.
 	if schemas.FoldsIDs(s, c) {
 		text = schemas.FoldedID(text)
-	} else if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
+	} else if c.Hashed && f.config.scoring != nil && f.floatIDs[k] == "" &&
+		schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
 	if id, known := f.lookUpID(s, k, text); known {

@@ -49,6 +49,7 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 	}
 	var rows engine.Rows
 	sample, numbers := sampleBlocks(sn.State()), numberColumns(schema, sn.State().Shape)
+	ids := idColumns(schema, sn.State().Shape)
 	for _, r := range slices.Backward(sn.State().Imports) {
 		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= minHistoryRows {
 			continue
@@ -59,13 +60,18 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 		for _, b := range sample[r.ID] {
 			// Skip a block that cannot be read, so that damage to old rows does not make a new
 			// import fail.
-			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil {
+			if len(numbers)+len(ids) == 0 || sn.ReadBlock(b, &rows) != nil {
 				continue
 			}
 			rows.DeleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
 			for name, at := range numbers {
 				for past, i := all[name], 0; i < rows.Len(); i++ {
 					past.Number(rows.Row(i)[at], rows.Meta[i].Arrived)
+				}
+			}
+			for name, at := range ids {
+				for past, i := all[name], 0; i < rows.Len(); i++ {
+					past.Hash(rows.Row(i)[at])
 				}
 			}
 			read += rows.Len()
@@ -83,6 +89,19 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	}
 	for k := range schema.Columns {
 		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" && !c.Quantity {
+			all[c.Name] = sh.Columns[c.Name][0]
+		}
+	}
+	return all
+}
+
+// idColumns maps the names of the columns whose stored hashes show the spelling of their ids to
+// their offsets in a row. In a smaller range than an owner's, hashes could match by chance.
+func idColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
+	all := map[string]int{}
+	for k := range schema.Columns {
+		if c := &schema.Columns[k]; validate.HashesSpelling(schema, c) && c.Kind == schemas.ID &&
+			c.Max >= schemas.OwnerHashes {
 			all[c.Name] = sh.Columns[c.Name][0]
 		}
 	}
