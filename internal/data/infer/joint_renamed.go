@@ -42,7 +42,8 @@ func (c *collection) checkRenamed(schema *schemas.Schema) error {
 func (c *collection) timeNames(when *sharedColumn) []validate.Input {
 	for _, s := range c.columns {
 		other := slices.ContainsFunc(s.in, func(p *profile) bool {
-			return p != nil && p.column.Kind == schemas.Time && !p.excluded && p.personal == ""
+			return p != nil && p.column.Kind == schemas.Time && !p.excluded && !p.kept &&
+				p.personal == ""
 		})
 		for i, p := range s.in {
 			other = other && (p == nil || when.in[i] == nil)

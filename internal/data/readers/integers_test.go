@@ -1,6 +1,7 @@
 package readers_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"choir.example/internal/data/datatest"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 )
 
 func TestIDsInFilesAndRequests(t *testing.T) {
@@ -17,12 +19,14 @@ func TestIDsInFilesAndRequests(t *testing.T) {
 			Categories: []string{"9007199254740993", "77"}},
 	}}
 	var rows []schemas.Row
-	skipped, err := readers.ReadJSONL(strings.NewReader(`{"customer" : 9007199254740992,"item":"77.0"}
+	const file = `{"customer" : 9007199254740992,"item":"77.0"}
 {"customer":9007199254740993,"item":9007199254740993}
-{"customer":"77.0","item":77.0}`), "f", s, 0, func(_ int, row schemas.Row) error {
-		rows = append(rows, row)
-		return nil
-	})
+{"customer":"77.0","item":77.0}`
+	_, err := readers.FormatJSONL.Read(strings.NewReader(file), "f", s, readers.CSV{AsIs: true},
+		func(_ int, row schemas.Row) error {
+			rows = append(rows, row)
+			return nil
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +38,14 @@ func TestIDsInFilesAndRequests(t *testing.T) {
 			t.Errorf("row %d is %v, asked %v, %v", i, rows[i], asked, err)
 		}
 	}
-	if !strings.Contains(fmt.Sprintf("%#v", skipped), "will not match the same id") {
-		t.Errorf("no warning of 77.0: %#v", skipped)
+	ignore := func(int, schemas.Row) error { return nil }
+	_, err = readers.ReadJSONL(strings.NewReader(file), "f", s, 0, ignore)
+	if !errors.Is(err, validate.ErrRejected) {
+		t.Errorf("two spellings without AsIs: %v", err)
+	}
+	skipped, err := readers.FormatCSV.ReadForScoring(strings.NewReader("customer\n77.0\n"), "f", s,
+		readers.CSV{Unlabelled: true}, &readers.Scoring{}, ignore)
+	if err != nil || !strings.Contains(fmt.Sprint(skipped.Warnings), "will not match the same id") {
+		t.Errorf("no warning of 77.0 in a file to score: %#v, %v", skipped, err)
 	}
 }

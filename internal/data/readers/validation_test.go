@@ -154,7 +154,12 @@ func TestDraftValidatesOnlyTheColumnsThatItTakes(t *testing.T) {
 
 func TestAChangeOfScaleStopsAFileWithoutATable(t *testing.T) {
 	s := cellSchema(t, "", `{"name":"x","kind":"numeric","max":1e6}`)
-	file := "x,y\n" + strings.Repeat("12.5,1\n19.99,0\n", 30) + strings.Repeat("1250,1\n1999,0\n", 30)
+	file := "x,y\n"
+	for _, format := range []string{"%d.50,%d\n", "%d50,%d\n"} { // euros, then cents
+		for i := range 60 {
+			file += fmt.Sprintf(format, 10+i*7%30, i%2)
+		}
+	}
 	_, err := datatest.RowsOf(strings.NewReader(file), s, readers.CSV{})
 	if !errors.Is(err, validate.ErrRejected) || !strings.Contains(err.Error(), "f:62: column x") {
 		t.Errorf("got %v", err)

@@ -166,7 +166,7 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 		files       []string
 		warned, not string
 	}{
-		{files: []string{with("price", cycle("1.5 2.5")), with("Preis", cycle("1.5 2.5"))},
+		{files: []string{with("price", cycle("1.5 2.5")), labelled("yes no")},
 			warned: `another name there, add that to its aliases`},
 		{files: []string{kinds("hats bags"), kinds("Hats shoes"), kinds("帽子 鞋")},
 			warned: "c.csv: column kind has no value in common", not: "b.csv: column kind"},

@@ -14,7 +14,7 @@ func recurring(pattern string) func(int) string {
 func TestOwnerOfAChain(t *testing.T) {
 	// Each customer's three rows cover all label values, so the id does not predict the label.
 	customers := with("customer_id", recurring("C%d"))
-	rounded := with("customer_id", recurring("482630123456%d0000"))
+	rounded := with("customer_id", recurring("48263012345%d0000"))
 	two := with("account,user_id", recurring("A%[1]d,U%[1]d"))
 	unknown := with("loyalty_tag,town", func(i int) string {
 		if i < 3 {
