@@ -123,8 +123,9 @@ func (f *forgetful) csv(rows string) string {
 
 func (f *forgetful) add(table, rows string) Imported {
 	f.t.Helper()
-	got, err := f.named(table).Import(f.t.Context(), strings.NewReader(f.csv(rows)),
-		Source{Name: "rows.csv", Part: Train, Exports: ExportsOrders})
+	src := Source{Name: "rows.csv", Part: Train, Exports: ExportsOrders}
+	src.CSV.AsIs = strings.Contains(rows, "77.0@") // erasure must find both spellings of an id
+	got, err := f.named(table).Import(f.t.Context(), strings.NewReader(f.csv(rows)), src)
 	f.ok(err)
 	return got
 }
