@@ -243,6 +243,9 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := c.checkRenamed(out.Schema); err != nil {
+		return nil, nil, err
+	}
 	if err := c.checkUnits(out.Schema); err != nil {
 		return nil, nil, err
 	}
@@ -427,7 +430,6 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	}
 	how, table := readers.StreamBaskets(e.how), s
 	how.Earlier = &dialects.Dialect{}
-	how.Review = &validate.Review{Strict: true}
 	if schemas.HasPending(s.LabelColumn()) {
 		how = readers.KeepPending(how)
 	}
