@@ -73,6 +73,8 @@ func (o *ownSample) clears(c *suspect) bool {
 	switch value, share := commonest(c.values); {
 	case c.How == Missing:
 		return shareOf(values, value) > usuallyEmpty
+	case c.How == Clipped || c.How == Unknown:
+		return shareOf(c.values, c.replacement)-shareOf(values, c.replacement) < largeShare
 	case c.plausible && share >= throughout:
 		return o.changesSlowly(values) || !dominates(share, shareOf(values, value), c.sources)
 	}

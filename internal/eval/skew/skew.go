@@ -4,7 +4,7 @@
 //
 //	s := skew.NewSampler(m.Schema)
 //	s.Add(rows) // for each batch of a file
-//	findings := skew.Check(m, m.Predictor(), s.Sample(), nil)
+//	findings := skew.CheckFile(m, m.Predictor(), s.Sample(), nil, nil)
 //
 // A column is suspect if it differs from the release's statistics. A node's own training rows can
 // clear it, for example because a shop's name is constant there too. Only a remaining suspect is
@@ -43,6 +43,14 @@ func (f Finding) String() string {
 		how = "is empty or unknown"
 	case Constant:
 		how = "has a single value"
+	case Clipped:
+		how = "is often outside its range"
+	case Unknown:
+		how = "often has unknown categories"
+	case Unit:
+		how = "seems to have another unit"
+	case Unseen:
+		how = "has a single, new value"
 	case "higher", "lower":
 		how = "has much " + f.How + " values"
 	}
@@ -66,10 +74,20 @@ const (
 //
 // Recommenders, image models and the models of external trainers are not checked.
 func Check(m *model.Model, p task.Predictor, s Sample, ownRows func() []schemas.Row) []Finding {
-	if m.External != nil || m.Schema.LabelColumn().Kind == schemas.ID {
+	if !isChecked(m) {
 		return nil
 	}
-	suspects := s.suspects(m.Statistics)
+	return confirm(m, p, s.suspects(m.Statistics), ownRows)
+}
+
+func isChecked(m *model.Model) bool {
+	return m.External == nil && m.Schema.LabelColumn().Kind != schemas.ID
+}
+
+// confirm returns the suspects that are important, and that the node's own rows do not explain.
+func confirm(
+	m *model.Model, p task.Predictor, suspects []suspect, ownRows func() []schemas.Row,
+) []Finding {
 	if len(suspects) == 0 {
 		return nil
 	}
@@ -105,6 +123,8 @@ type suspect struct {
 	sources int // number of independent rows among the values
 	// plausible is true if the values could be those of one shop or one day.
 	plausible bool
+	// replacement is the value that the model receives instead, for Clipped and Unknown.
+	replacement float64
 }
 
 func (s Sample) suspects(stats *schemas.Statistics) (all []suspect) {
@@ -132,10 +152,7 @@ func (s Sample) suspects(stats *schemas.Statistics) (all []suspect) {
 func (c *suspect) differs(stats *schemas.Statistics, i int) bool {
 	value, share := commonest(c.values)
 	if math.IsNaN(value) && share >= throughout {
-		empty := 0. // assumed for ids and hashed texts, which have no statistics
-		if n := stats.Seen(i).Values; n > 0 || hasDistribution(c.column) {
-			empty = 1 - float64(n)/float64(stats.Rows())
-		}
+		empty := emptyShare(stats, i)
 		c.How, c.Drift = Missing, share-empty
 		return empty <= usuallyEmpty && dominates(share, empty, c.sources)
 	}

@@ -121,6 +121,8 @@ type Request struct {
 	Identifiers Identifiers `json:"identifiers,omitempty"`
 	// Last makes the node finish writing its log, and set Predictions.Log.
 	Last bool `json:"last,omitempty"`
+	// Replaced is set only in the check of a file's sample; see skew.Replaced.
+	Replaced map[string]float64 `json:"replaced,omitempty"`
 }
 
 // Predictions holds the results for one batch.

@@ -47,5 +47,5 @@ func (s *Server) findSkew(m *release, body []byte, hasToken bool) ([]skew.Findin
 	if s.deps.TrainingSample != nil && hasToken {
 		own = func() []schemas.Row { return s.deps.TrainingSample(m.model) }
 	}
-	return skew.Check(m.model, m.predictor.Predictor(), sample, own), nil
+	return skew.CheckFile(m.model, m.predictor.Predictor(), sample, q.Replaced, own), nil
 }

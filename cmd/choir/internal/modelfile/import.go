@@ -44,6 +44,11 @@ func warnTo(warnings io.Writer, path string) func(string) {
 	}
 }
 
+// collect returns a function that appends findings about the file at path to a list.
+func collect(list *[]string, path string) func(string) {
+	return func(finding string) { *list = append(*list, path+": "+finding) }
+}
+
 // readONNX imports a model file. Any external data must be in the file's directory.
 func readONNX(path string, from model.ONNXSource) (*model.Model, error) {
 	m, _, err := readAndMatch(path, from)

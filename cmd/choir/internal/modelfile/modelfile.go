@@ -34,8 +34,13 @@ func Read(path string, warnings io.Writer) (*model.Model, error) {
 // ReadWith is like Read, but also extracts the text encoders that are embedded in the model file
 // and adds them to `files`.
 func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*model.Model, error) {
+	return read(path, files, warnTo(warnings, path))
+}
+
+// read passes the unknown keys and the untested version of an imported model to untested.
+func read(path string, files *encoderloader.Files, untested func(string)) (*model.Model, error) {
 	if IsImported(path) {
-		return readONNX(path, model.ONNXSource{Warn: warnTo(warnings, path)})
+		return readONNX(path, model.ONNXSource{Warn: untested})
 	}
 	body, err := os.ReadFile(path)
 	if err != nil {

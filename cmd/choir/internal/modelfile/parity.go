@@ -36,7 +36,7 @@ func (f ParityFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
 // import rests on assumptions, unless --as-is confirms them.
 func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	if s.Answers == "" && s.Schema == "" {
-		return nil // not an imported model, so there is nothing to compare
+		return s.checkUntested(t, rows.untested) // there is nothing to compare
 	}
 	cfg, err := s.parityConfig(m, rows)
 	if err != nil {
@@ -48,6 +48,12 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	}
 	label, checked := m.Schema.LabelColumn(), format.Count(r.Rows, "validation row")
 	assumptions := append(s.unmatchedCategories(rows), r.Assumptions...)
+	if s.Answers == "" {
+		assumptions = append(assumptions, rows.untested...)
+	}
+	if s.AsIs || s.Answers != "" {
+		noteUntested(t, rows.untested)
+	}
 	switch {
 	case r.Mismatches > 0:
 		return usererr.WithHint(fmt.Errorf(
@@ -58,8 +64,7 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 		if s.Answers == "" {
 			hint = "check the import with the original's predictions in --answers; or " + hint
 		}
-		return usererr.WithHint(errors.New("the predictions may differ from the original model's: "+
-			strings.Join(assumptions, ". Also, ")), hint)
+		return usererr.WithHint(assumptionsError(assumptions), hint)
 	case s.Answers == "":
 		warnOfClipping(t.Err, label, r)
 		fmt.Fprintln(t.Err, "note: the predictions were not compared with the original model's; pass "+
@@ -76,6 +81,28 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 		fmt.Fprintf(t.Err, "the predictions match the original model's on %s\n", checked)
 	}
 	return nil
+}
+
+func assumptionsError(assumptions []string) error {
+	return errors.New("the predictions may differ from the original model's: " +
+		strings.Join(assumptions, ". Also, "))
+}
+
+// checkUntested refuses a model file with unknown keys or an untested version, unless --as-is is
+// set. It is for imports without --schema and --answers.
+func (s Source) checkUntested(t *cli.Terminal, untested []string) error {
+	if untested != nil && !s.AsIs {
+		return usererr.WithHint(assumptionsError(untested), "check the import with the original's "+
+			"predictions in --answers and their rows in --validation, or add --as-is")
+	}
+	noteUntested(t, untested)
+	return nil
+}
+
+func noteUntested(t *cli.Terminal, untested []string) {
+	for _, finding := range untested {
+		fmt.Fprintf(t.Err, "note: %s\n", finding)
+	}
 }
 
 // unmatchedCategories describes the differences between the model's categories and the schema's.

@@ -25,6 +25,8 @@ type table struct {
 	mapping parity.InputMapping
 	// unmatched lists the categories that appear only in the model or only in the schema.
 	unmatched []modelimport.UnmatchedCategories
+	// untested describes the model file's unknown keys and untested version.
+	untested []string
 }
 
 // Rows reads the rows of a data file. If unlabelled is true, labels are optional and a missing

@@ -51,6 +51,17 @@ func (s Source) Load(
 	return m, rows.rows, s.check(ctx, t, m, rows)
 }
 
+// LoadWithoutRows reads a model, which need not have a schema. No predictions can be compared, so
+// unknown keys and an untested version need --as-is.
+func (s Source) LoadWithoutRows(t *cli.Terminal, path string) (*model.Model, error) {
+	var untested []string
+	m, err := read(path, s.Encoders, collect(&untested, path))
+	if err != nil {
+		return nil, err
+	}
+	return m, s.checkUntested(t, untested)
+}
+
 // check verifies that an imported model predicts the same as the original model. It also warns if
 // the model is no better than guessing.
 func (s Source) check(
@@ -101,9 +112,9 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 	}
 	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
 	// The model may be imported several times below. Only the first import gets a Warn callback, so
-	// that each warning is printed once.
+	// that each finding is listed once.
 	first := from
-	first.Warn = warnTo(t.Err, path)
+	first.Warn = collect(&rows.untested, path)
 	m, found, err := readAndMatch(path, first)
 	if err != nil {
 		return nil, table{}, err
@@ -123,7 +134,8 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 
 // loadWithOwnSchema reads a model file that has an embedded schema.
 func (s Source) loadWithOwnSchema(t *cli.Terminal, path string) (*model.Model, table, error) {
-	m, err := ReadWith(path, s.Encoders, t.Err)
+	var untested []string
+	m, err := read(path, s.Encoders, collect(&untested, path))
 	if err == nil {
 		err = s.Encoders.CheckComplete(m.Schema)
 	}
@@ -135,8 +147,9 @@ func (s Source) loadWithOwnSchema(t *cli.Terminal, path string) (*model.Model, t
 		return nil, table{}, usererr.WithHint(err,
 			"to import a model from another program, add --schema FILE and --validation FILE")
 	case err != nil || s.Validation == "":
-		return m, table{}, err
+		return m, table{untested: untested}, err
 	}
 	rows, err := s.readValidation(t, m.Schema)
+	rows.untested = untested
 	return m, rows, err
 }

@@ -32,6 +32,8 @@ type File struct {
 	Parties []string `json:"-" yaml:"parties"`
 	// the job files, relative to shops.yaml; default: job.yaml
 	Jobs []string `json:"-" yaml:"jobs"`
+	// labels that are known at prediction time, and may therefore be inputs of other jobs
+	Known []string `json:"-" yaml:"known"`
 }
 
 // Shop is one shop's entry in shops.yaml.

@@ -58,7 +58,8 @@ In Python, choir.exports.feed builds all inputs from raw values. The outputs are
 either "probability" or "value". The graph never rejects a value: it clamps numbers to their bounds
 and treats an unknown category as missing. It has the same metadata as safetensors. A network
 without a schema has one "input" and one "output", with the shapes that choir model describe shows
-and any batch size; ids are int64.
+and any batch size; ids are int64. A graph that would predict differently from the nodes is refused,
+unless you add --as-is.
 
 c: a single C99 file for microcontrollers that computes predictions from raw values, without a heap
 or a C library. It supports networks and trees whose inputs are numbers, booleans, categories and
@@ -125,13 +126,17 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	} else if err != nil {
 		return err
 	}
+	var notes []string
+	if c.Format == "onnx" {
+		if notes, err = c.checkONNXInputs(m); err != nil {
+			return err
+		}
+	}
 	if err := cli.WriteNew(c.To, out, c.Force); err != nil {
 		return err
 	}
-	if c.Format == "onnx" {
-		for _, line := range onnxInputWarnings(m, c.MissingBooleans) {
-			fmt.Fprintln(t.Err, line)
-		}
+	for _, line := range notes {
+		fmt.Fprintln(t.Err, line)
 	}
 	if predictor.IsBaskets(m) {
 		log := scorecard.LogOf(m.Schema)
@@ -225,11 +230,12 @@ func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Mode
 }
 
 func (c *exportCommand) file(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
+	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
+		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}
 	if c.Schema == "" && !c.Given() {
-		return modelfile.ReadWith(c.Name, &c.encoders, t.Err)
+		return source.LoadWithoutRows(t, c.Name)
 	}
-	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}.Load(ctx, t, c.Name)
+	m, _, err := source.Load(ctx, t, c.Name)
 	return m, err
 }
 

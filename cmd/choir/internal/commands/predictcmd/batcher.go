@@ -60,6 +60,8 @@ type batcher struct {
 	firstBad      error
 	pending       []unknownValue // values in the current row that are unknown to the model
 	unknownValues []unknownValue // the first unknown value of each column
+	absent        []string       // input columns that the file lacks
+	complete      bool           // whether the whole file was read; valid once batches is closed
 }
 
 // unknownValue describes the values in one column that are unknown to the model. It records the
@@ -108,7 +110,10 @@ func (b *batcher) read(
 		return skipped, usererr.WithHint(cut, cut.Advice)
 	}
 	if err == nil {
-		return skipped, b.send()
+		b.absent = skipped.Absent
+		err = b.send()
+		b.complete = err == nil
+		return skipped, err
 	}
 	if hint := rowsHint(err, b.schema); hint != "" {
 		err = usererr.WithHint(err, hint)

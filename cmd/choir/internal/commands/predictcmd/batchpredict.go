@@ -103,7 +103,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 		skipped, err = in.read(both, file, size, kind, how)
 		return err
 	})
-	g.Go(func() error { return out.writeAll(both, in.batches) })
+	g.Go(func() error { return out.writeAll(both, in) })
 	err = g.Wait()
 	stop()
 	if err == nil {
@@ -114,7 +114,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	}
 	in.warn(skipped)
 	out.warn(t)
-	out.warnOfSkew(ctx, t, in.name)
+	out.noteSkew(t, in.name)
 	printLogCounts(t.Err, s.finishLog(ctx), s.Identifiers)
 	return c.printSummary(t, in, s)
 }
@@ -259,18 +259,47 @@ type predictionWriter struct {
 	writtenRows    int                 // number of rows already written
 	started        bool                // whether any bytes were written
 	unknownOwners  int
-	truncatedTexts int      // texts that an encoder truncated
-	notes          []string // warnings of all batches
-	lacksHistory   bool     // true while a model file has received none of its history features
+	truncatedTexts int            // texts that an encoder truncated
+	notes          []string       // warnings of all batches
+	skewed         []skew.Finding // findings that did not stop the file
+	lacksHistory   bool           // true while a model file has received none of its history features
 }
 
 // maxBufferedBytes is the amount of output that is buffered before the first write. Some errors are
 // detected only at the end of the input; with buffering, they leave no partial output.
 const maxBufferedBytes = 2 << 20
 
-func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) error {
-	for b := range batches {
+// maxHeldBytes is the memory that a file's rows may use before the first one is scored.
+const maxHeldBytes = 8 << 20
+
+// writeAll scores all batches. It holds back a file of up to maxHeldBytes until it has passed the
+// check of skew, so that a refused file reaches neither the output nor the prediction log.
+func (o *predictionWriter) writeAll(ctx context.Context, in *batcher) error {
+	var held []batch
+	size := 0
+	for b := range in.batches {
 		o.sampler.Add(b.values)
+		held = append(held, b)
+		size += b.bytes + 8*len(b.values)*o.scorer.Schema.Values()
+		if o.buffering && size < maxHeldBytes {
+			continue
+		}
+		if err := o.write(ctx, held); err != nil {
+			return err
+		}
+		held = nil
+	}
+	if !in.complete {
+		return nil // the reader returns the error
+	}
+	if err := o.checkSkew(ctx, in); err != nil {
+		return err
+	}
+	return o.write(ctx, held)
+}
+
+func (o *predictionWriter) write(ctx context.Context, batches []batch) error {
+	for _, b := range batches {
 		a, err := o.scorer.scoreBatch(ctx, b)
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err

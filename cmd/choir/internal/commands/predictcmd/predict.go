@@ -58,8 +58,10 @@ func (Command) Help() string {
 the label column. The output contains the file's rows and columns, followed by the predictions. It
 is CSV, or JSON Lines for a JSON input file or with -o json. An invalid row stays in the output,
 with the reason in the column "error". The exit code is 1 if there are more invalid rows than
---skip-bad allows. If the table's schema has logPredictions: true, the node logs the first
-prediction for each row, and scores it when an import brings the outcome.
+--skip-bad allows. A file is refused if an important input is absent, or has another unit or other
+categories than in training; --as-is scores it anyway. If the table's schema has logPredictions:
+true, the node logs the first prediction for each row, and scores it when an import brings the
+outcome.
 
 With KEY=VALUE arguments, the command makes one prediction: choir predict purchase pages=12
 weekend=true. Keep the prediction's id for choir feedback. For an image model, pass the path of a

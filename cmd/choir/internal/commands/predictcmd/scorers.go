@@ -31,7 +31,7 @@ type scorer struct {
 	unknownOwnerNote string
 	removeInputHint  string // says how to retrain the model without an input
 	score            func(ctx context.Context, b batch) (scoring.Predictions, error)
-	checkSkew        func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error)
+	checkSkew        func(context.Context, skew.Sample, skew.Replaced) ([]skew.Finding, error)
 	router           *shopRouter // nil if this scorer can score any row
 }
 
@@ -93,8 +93,8 @@ func (c *Command) fileScorer() (*scorer, error) {
 		a.Strangers, a.Cut = unknownOwners, cut
 		return a, err
 	}
-	s.checkSkew = func(_ context.Context, sample skew.Sample) ([]skew.Finding, error) {
-		return skew.Check(m, release.Predictor(), sample, nil), nil
+	s.checkSkew = func(_ context.Context, rows skew.Sample, r skew.Replaced) ([]skew.Finding, error) {
+		return skew.CheckFile(m, release.Predictor(), rows, r, nil), nil
 	}
 	return s, nil
 }
@@ -140,8 +140,14 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		}
 		return scoring.DecodePredictions(reply, len(b.values))
 	}
-	s.checkSkew = func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error) {
-		return c.node.checkSkew(ctx, path, s.Shared, sample)
+	s.checkSkew = func(
+		ctx context.Context, rows skew.Sample, r skew.Replaced,
+	) (found []skew.Finding, err error) {
+		err = c.withRetry(ctx, t, func(node *predictionClient) (err error) {
+			found, err = node.checkSkew(ctx, path, scoring.Request{Model: s.Shared, Replaced: r}, rows)
+			return err
+		})
+		return found, err
 	}
 	return s, nil
 }

@@ -52,8 +52,6 @@ func (d *deployment) readJobs(ctx context.Context) error {
 			if err := j.checkBeside(other); err != nil {
 				return err
 			}
-			j.warnAboutLabelOf(other)
-			other.warnAboutLabelOf(j)
 		}
 		d.jobs = append(d.jobs, j)
 	}
@@ -76,20 +74,6 @@ func (j *folderJob) checkBeside(other *folderJob) error {
 			"name in the new schema; to share the table, use one schema file in both jobs")
 	}
 	return nil
-}
-
-// warnAboutLabelOf warns if another job's label is an input of this job. That may be intended, so
-// the warning appears only if one of the jobs is new or edited.
-func (j *folderJob) warnAboutLabelOf(other *folderJob) {
-	k := schemas.FieldIndex(j.schema, other.schema.Label)
-	if k < 0 || k == schemas.LabelIndex(j.schema) || !j.schema.Columns[k].Feature() ||
-		j.record.Job == j.jobOnDisk && other.record.Job == other.jobOnDisk {
-		return
-	}
-	err := fmt.Errorf("column %s is the label of job %s, but an input of job %s", other.schema.Label,
-		other.jobOnDisk.Name, j.jobOnDisk.Name)
-	j.warn(usererr.WithHint(err, "unless its value is known at prediction time, move it from columns "+
-		"to ignore in "+j.job.SchemaFile+"; see docs/how-to/up.md#run-several-jobs"))
 }
 
 // readPositive finds each shop's `positive` option, the only format option that depends on the

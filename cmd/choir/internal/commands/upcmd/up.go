@@ -92,6 +92,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 	if err := d.readJobs(ctx); err != nil {
 		return err
 	}
+	if err := d.checkLabelInputs(); err != nil {
+		return err
+	}
 	if c.Table != "" && (c.Reimport == nil || d.jobOfTable(c.Table) == nil) {
 		return usererr.Usage("--table requires --reimport, and the name of a job's schema", "")
 	}
