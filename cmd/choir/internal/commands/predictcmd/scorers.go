@@ -66,7 +66,7 @@ func (c *Command) fileScorer() (*scorer, error) {
 	}
 	s := &scorer{Model: scoring.Describe(m),
 		source:          fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
-		removeInputHint: "move it from columns to ignore in the schema, and train again",
+		removeInputHint: "to remove it, move it from columns to ignore in the schema, and train again",
 		unknownOwnerNote: "a model file contains no customer histories; add the histories as a column " +
 			"of the data file, or predict on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()

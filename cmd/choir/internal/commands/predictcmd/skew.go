@@ -44,7 +44,7 @@ func (o *predictionWriter) checkSkew(ctx context.Context, in *batcher) error {
 	return usererr.WithHint(fmt.Errorf("%s differs from the training rows in inputs that the model "+
 		"relies on: %s", in.name, strings.Join(misread, "; ")),
 		"export the columns, units and spellings of the training rows, or add --as-is if the file is "+
-			"right. If a column is known only after the outcome, "+o.scorer.removeInputHint)
+			"right. A column may also be known only after the outcome; "+o.scorer.removeInputHint)
 }
 
 // noteSkew names the important inputs in which an accepted file differs from the training rows.
@@ -53,8 +53,8 @@ func (o *predictionWriter) noteSkew(t *cli.Terminal, name string) {
 		fmt.Fprintf(t.Err, "note: %s throughout %s, unlike in the training rows\n", f, name)
 	}
 	if len(o.skewed) > 0 {
-		fmt.Fprintf(t.Err, "hint: that is expected if the file covers only such rows. If a column is "+
-			"known only after the outcome, %s\n", o.scorer.removeInputHint)
+		fmt.Fprintf(t.Err, "hint: that is expected if the file covers only such rows. Otherwise a "+
+			"column may be known only after the outcome; %s\n", o.scorer.removeInputHint)
 	}
 }
 
