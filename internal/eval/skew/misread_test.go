@@ -54,8 +54,9 @@ func TestWrongInputsDifferFromSegments(t *testing.T) {
 			"only late":           {200, set(late, 1), nil, ""},
 			"only far":            {200, func(i int, r schemas.Row) { r[km] = float64(147 + i%3) }, nil, ""},
 			"only near":           {200, func(i int, r schemas.Row) { r[km] = float64(50 + i%3) }, nil, ""},
-			"only refunds":        {200, func(i int, r schemas.Row) { r[refund] = float64(50 + i%50) }, nil, ""},
-			"no rows":             {0, nil, Replaced{"km": 1}, ""},
+			"only refunds": {200, func(i int, r schemas.Row) { r[refund] = float64(50 + i%50) },
+				nil, ""},
+			"no rows": {0, nil, Replaced{"km": 1}, ""},
 		} {
 			rng := rand.New(rand.NewPCG(1, 8))
 			rows := deliveries(rng, 0, 31, c.rows)

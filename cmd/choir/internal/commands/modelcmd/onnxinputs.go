@@ -42,7 +42,7 @@ func (c *exportCommand) checkONNXInputs(m *model.Model) (notes []string, _ error
 	}
 	note(in.booleans, "note: the graph accepts only true or false for %s; to pass missing values, "+
 		"export with --missing-booleans")
-	note(in.imprecise, "note: the graph rounds %s to float32, so its predictions differ from the nodes'")
+	note(in.imprecise, "note: the graph rounds %s to float32, so it differs from the nodes")
 	note(in.derived, "note: the graph expects the derived values of %s, not the file's cells")
 	note(in.texts, "note: the graph expects %s as numeric ids, not as text\nhint: compute the ids "+
 		"with choir.exports.feed in the Python package; for other languages, see "+
