@@ -71,9 +71,7 @@ func Load(file []byte) (*Release, error) {
 	for _, c := range m.Schema.Columns {
 		if c.Name != m.Schema.Label {
 			r.Inputs = append(r.Inputs, c.Name)
-		}
-		if c.Name != m.Schema.Label && c.TimeOfDay != "" {
-			r.Inputs = append(r.Inputs, c.TimeOfDay)
+			r.Inputs = append(r.Inputs, c.TimeOfDay...)
 		}
 	}
 	return r, nil

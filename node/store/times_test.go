@@ -31,7 +31,7 @@ func TestStoredTimesSayWhetherANumberIsASerialDate(t *testing.T) {
 }
 
 func TestTableWithRowsKeepsItsTimeOfDay(t *testing.T) {
-	schema := func(timeOfDay string) *schemas.Schema {
+	schema := func(timeOfDay ...string) *schemas.Schema {
 		s := eventSchema()
 		s.Ignore = []string{"clock"}
 		s.Columns[0].TimeOfDay = timeOfDay
@@ -40,11 +40,11 @@ func TestTableWithRowsKeepsItsTimeOfDay(t *testing.T) {
 	const file = "clock," + eventHeader + "10:00,2026-03-01,s,,view,a,\n"
 	e := newEventTable(t, schema("clock"))
 	e.file(file)
-	must(t, e.SetSchema(schema("")))
+	must(t, e.SetSchema(schema()))
 	e.file(file + "11:00,2026-03-01,s,,view,b,\n")
 	e.expect("ab")
 
-	e = newEventTable(t, schema(""))
+	e = newEventTable(t, schema())
 	e.file(file)
 	if err := e.SetSchema(schema("clock")); err == nil {
 		t.Error("the next export would store the event again")

@@ -403,7 +403,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			Cancelled, Count, Counter bool
 			Percent                   bool
 			Bits                      int
-			TimeOfDay                 string
+			TimeOfDay                 []string
 		}
 	}
 	needed := uint32(protocol.Oldest)
@@ -415,7 +415,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.CancelledLines.NeededIf(c.Cancelled && s.History.Totals),
 			protocol.CountedLines.NeededIf(c.Count),
 			protocol.DeepImages.NeededIf(c.Bits != 0),
-			protocol.TimeColumns.NeededIf(c.Counter || c.TimeOfDay != ""),
+			protocol.TimeColumns.NeededIf(c.Counter || c.TimeOfDay != nil),
 			protocol.CellRules.NeededIf(c.Percent || s.FoldIDs),
 		)
 	}

@@ -130,9 +130,9 @@ func TestSnapshotOfANewerVersionIsRefused(t *testing.T) {
 
 func TestNewKeysOfTimeColumnsNeedNewNodes(t *testing.T) {
 	for column, want := range map[string]uint32{
-		`{"name":"counter","kind":"time"}`:            protocol.Oldest,
-		`{"name":"at","kind":"time","counter":true}`:  protocol.TimeColumns.Version(),
-		`{"name":"at","kind":"time","timeOfDay":"t"}`: protocol.TimeColumns.Version(),
+		`{"name":"counter","kind":"time"}`:              protocol.Oldest,
+		`{"name":"at","kind":"time","counter":true}`:    protocol.TimeColumns.Version(),
+		`{"name":"at","kind":"time","timeOfDay":["t"]}`: protocol.TimeColumns.Version(),
 	} {
 		if got := SchemaNeeds([]byte(`{"columns":[` + column + `]}`)); got != want {
 			t.Errorf("%s needs version %d, want %d", column, got, want)

@@ -146,6 +146,7 @@ type drafter struct {
 	fileEnds    []int // for pooled rows, the number of rows up to the end of each file
 	inherits    inheritance
 	remarked    []string   // see collection.remarked
+	unjoined    []string   // see collection.unjoined
 	hasKinds    bool       // whether inferEachKind has succeeded
 	warnings    []string   // warnings about the label
 	questions   []Question // questions about the label

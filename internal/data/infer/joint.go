@@ -64,6 +64,7 @@ type collection struct {
 	suggests  bool       // whether the key and the owner column are only suggested
 	group     string     // the name of the group column, if any
 	remarked  []string   // the names of the columns that hold numbers and remarks
+	unjoined  []string   // the columns of dates whose time of day some files lack
 	described *[]Summary // see JointOptions.Summaries
 	inherited []string   // the names of the columns that inherit
 
@@ -154,6 +155,9 @@ func (c *collection) draft() (*Draft, error) {
 		if err := c.profileFile(e); err != nil {
 			return nil, err
 		}
+	}
+	if err := c.unjoinTimes(); err != nil {
+		return nil, err
 	}
 	if err := c.hideOutliers(c.files, nil); err != nil {
 		return nil, err
@@ -262,7 +266,7 @@ func (c *collection) profileFile(e *nodeFile) error {
 	}
 	d, err := profileFile(c.format, e.file, drafter{name: e.name, how: e.how, options: c.options,
 		choices: c.choices, anyTime: c.anyTime, joint: !c.single, keepsValues: true,
-		outliers: e.outliers, remarked: c.remarked, partial: len(c.files) > 1,
+		outliers: e.outliers, remarked: c.remarked, unjoined: c.unjoined, partial: len(c.files) > 1,
 		inherits: inheritance{group: e.inherits.group, columns: e.inherits.columns}})
 	if err == nil {
 		e.drafter = d

@@ -223,7 +223,7 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 		all.numbers, all.lists = all.numbers || p.numbers, all.lists || p.lists
 		all.rounded = all.rounded || p.rounded
 		all.errorCells.Merge(p.errorCells)
-		all.timeOfDay = cmp.Or(all.timeOfDay, p.timeOfDay)
+		all.timeOfDay = append(all.timeOfDay, p.timeOfDay...)
 		if p.fits(schemas.Numeric) {
 			all.unit = cmp.Or(all.unit, p.probe.Unit())
 		}

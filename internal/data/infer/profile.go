@@ -18,10 +18,13 @@ import (
 // profile holds the statistics of a column from which its kind is inferred, and the result of the
 // inference.
 type profile struct {
-	name         string
-	header       coltype.Header
-	zone         string // the time zone that the file declares for this column
-	timeOfDay    string // the column whose cells are joined to this column's dates
+	name   string
+	header coltype.Header
+	zone   string // the time zone that the file declares for this column
+	// timeOfDay names the column whose cells are joined to this column's dates. Only a pooled profile
+	// has several names.
+	timeOfDay    []string
+	onlyDays     bool // the first rows have dates without a time of day
 	offsets      offsets
 	probe        *parse.Probe
 	unit         string // unit (such as €) in the first file, if the profile combines several files

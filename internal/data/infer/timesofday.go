@@ -15,8 +15,8 @@ import (
 
 // timeWords matches the parts of a name that tell "Order Date" from "order_time".
 var timeWords = regexp.MustCompile(
-	`datum|date|day|time|hour|(uhr)?zeit|fecha|hora|heure|日期|时间|時間|` +
-		`\b(of|de|at|on|data|ora)\b| `)
+	`datum|date|day|time|hour|(uhr)?zeit|fecha|hora|heure|日期|日付|时间|時間|时刻|時刻|` +
+		`\b(of|de|at|on|data|ora|orario|horário|clock|local|utc)\b| `)
 
 // subjectOf returns what a column of dates or times is about, such as "order".
 func subjectOf(p *profile) string {
@@ -24,7 +24,7 @@ func subjectOf(p *profile) string {
 }
 
 // findTimesOfDay pairs the columns whose names have the same subject. If there is only one column
-// of each kind, one name may lack the subject. `first` holds the first cells of each column.
+// of dates, a bare name such as "time" also matches. `first` holds the first cells of each column.
 func (d *drafter) findTimesOfDay(first map[*profile][]string) {
 	var dates, clocks []*profile
 	for _, p := range d.columns {
@@ -40,17 +40,53 @@ func (d *drafter) findTimesOfDay(first map[*profile][]string) {
 			clocks = append(clocks, p)
 		}
 	}
-	for _, clock := range clocks {
-		for _, date := range dates {
-			a, b := subjectOf(date), subjectOf(clock)
-			alone := len(dates) == 1 && len(clocks) == 1 && (a == "" || b == "")
-			if date.timeOfDay == "" && (a == b || alone) {
-				date.timeOfDay = clock.name
-				clock.unusable = "the time of day of column " + date.name
-				break
-			}
+	about := func(subject string) int {
+		return slices.IndexFunc(clocks, func(p *profile) bool { return subjectOf(p) == subject })
+	}
+	for _, date := range dates {
+		date.onlyDays = true
+		at := about(subjectOf(date))
+		if at < 0 && len(dates) == 1 {
+			at = about("")
+		}
+		if at >= 0 {
+			d.pair(date, clocks[at])
+			clocks = slices.Delete(clocks, at, at+1)
 		}
 	}
+}
+
+// pair joins two columns, unless another file has the dates without a time of day.
+func (d *drafter) pair(date, clock *profile) {
+	clock.unusable = "the time of day of column " + date.name
+	if slices.ContainsFunc(d.unjoined, func(name string) bool { return SameName(name, date.name) }) {
+		clock.unusable += ", which another file lacks"
+		return
+	}
+	date.timeOfDay = []string{clock.name}
+	date.onlyDays = false
+}
+
+// unjoinTimes profiles the files again without the times of day that some of them lack. The rows of
+// such a file would otherwise be at midnight.
+func (c *collection) unjoinTimes() error {
+	c.match()
+	isJoined := func(p *profile) bool { return p != nil && p.timeOfDay != nil }
+	onlyDays := func(p *profile) bool { return p != nil && p.onlyDays }
+	for _, s := range c.columns {
+		if slices.ContainsFunc(s.in, isJoined) && slices.ContainsFunc(s.in, onlyDays) {
+			c.unjoined = append(c.unjoined, s.name)
+		}
+	}
+	if c.unjoined == nil {
+		return nil
+	}
+	for _, e := range c.files {
+		if err := c.profileFile(e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func isTimeOfDay(text string) bool {
@@ -94,8 +130,8 @@ func (d *drafter) findTimesOfDayIn(t *parse.Table, columns []*profile) {
 // joinFields adds the times of day to the dates of a table's row.
 func (d *drafter) joinFields(fields []string, columns []*profile) {
 	for i, p := range columns {
-		if p.timeOfDay != "" {
-			fields[i] = p.withTimeOfDay(fields[i], fields[d.byName[p.timeOfDay]])
+		if p.timeOfDay != nil {
+			fields[i] = p.withTimeOfDay(fields[i], fields[d.byName[p.timeOfDay[0]]])
 		}
 	}
 }
@@ -110,9 +146,9 @@ func (d *drafter) joinMembers(names []string, values map[string]any) {
 		d.findTimesOfDay(first)
 	}
 	for _, p := range d.columns {
-		if p.timeOfDay != "" && values[p.name] != nil {
+		if p.timeOfDay != nil && values[p.name] != nil {
 			values[p.name] = p.withTimeOfDay(parse.CellText(values[p.name]),
-				parse.CellText(values[p.timeOfDay]))
+				parse.CellText(values[p.timeOfDay[0]]))
 		}
 	}
 }
@@ -129,7 +165,7 @@ func (d *drafter) markTimesOfDay(out *Draft) {
 	mark := func(c *schemas.Column) {
 		at := slices.IndexFunc(d.columns, func(p *profile) bool { return p.name == c.Name })
 		if at >= 0 && (c.Kind == schemas.Time || c.Since != "") {
-			c.TimeOfDay = d.columns[at].timeOfDay
+			schemas.AddTimesOfDay(c, d.columns[at].timeOfDay)
 		}
 	}
 	for k := range out.Schema.Columns {

@@ -185,7 +185,7 @@ func (m *merger) combine(out *schemas.Column, u use) {
 	out.Max, out.Length = max(out.Max, u.Max), max(out.Length, u.Length)
 	out.Remarks = out.Remarks || u.Remarks
 	out.Counter = out.Counter || u.Counter
-	out.TimeOfDay = cmp.Or(out.TimeOfDay, u.TimeOfDay)
+	schemas.AddTimesOfDay(out, u.TimeOfDay)
 	out.Count = out.Count || u.Count
 	out.Open, out.Inherit = out.Open || u.Open, out.Inherit || u.Inherit
 	out.Required, out.Shareable = out.Required && u.Required, out.Shareable && u.Shareable

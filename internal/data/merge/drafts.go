@@ -71,6 +71,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 	key := m.commonKey()
 	for _, c := range m.columns {
 		if merged, ok := m.mergeColumn(c, slices.Contains(key, c)); ok {
+			m.checkTimeOfDay(c, &merged)
 			m.out.Columns = append(m.out.Columns, merged)
 		} else {
 			m.out.Ignore = append(m.out.Ignore, c.names...)

@@ -40,6 +40,8 @@ func TestDrafts(t *testing.T) {
 	lost := status("oneOf: [lost], noneOf: [paid, sent]")
 	const at, events = "{name: t, kind: time}, ", "|labelDelay: 7d, history: {by: [c]}"
 	const entity, forecast = at + "{name: c, entity: true}", "|history: {by: [c], step: 1d, horizon: "
+	clock := func(names string) string { return "{name: t, kind: time, timeOfDay: [" + names + "]}, " }
+	const hour = "{name: h, of: t, part: hour}"
 	for name, c := range map[string]struct {
 		a, b    string
 		options Options
@@ -80,6 +82,12 @@ func TestDrafts(t *testing.T) {
 			options: Options{History: []string{"none"}}, want: at + "|labelDelay: 7d, ignore: [c]"},
 		"a chosen entity": {a: at + number + "|labelDelay: 7d", b: at + number + "|labelDelay: 7d",
 			options: Options{History: []string{"c"}}, want: entity + events},
+		"two names for the time of day": {a: clock("Time"), b: clock("Uhrzeit"),
+			want: clock("Time, Uhrzeit")},
+		"no time of day": {a: at, b: clock("Time"), want: "conflict",
+			message: "column Time, which is missing from a"},
+		"the time of day in the date": {a: at + hour, b: clock("Time") + hour,
+			want: clock("Time") + hour},
 		"kinds conflict": {a: number, b: list("a"), want: "conflict",
 			message: "column c is a number in a, but a category in b"},
 		"ignoring a conflict": {a: number, b: list("a"), options: Options{Ignore: []string{"c"}},

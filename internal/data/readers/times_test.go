@@ -92,7 +92,7 @@ func TestTimeOfDaySurvivesPlain(t *testing.T) {
 }
 
 func TestDateAndTimeOfDayJoin(t *testing.T) {
-	s := timeSchema(schemas.Column{TimeOfDay: "clock"},
+	s := timeSchema(schemas.Column{TimeOfDay: []string{"clock", "Uhrzeit"}},
 		schemas.Column{Name: "hour", Part: schemas.PartHour, Of: "at"})
 	want, _, _ := datatest.ReadAll(s, "at,y\n2026-04-21 15:00,0\n")
 	for _, c := range [][2]string{
@@ -116,10 +116,16 @@ func TestDateAndTimeOfDayJoin(t *testing.T) {
 			}
 		}
 	}
-	asked, err := s.RowsFromInputs(1,
-		maps.All(map[string][]any{"at": {"2026-04-21"}, "clock": {"15:00"}}))
-	if err != nil || !slices.Equal(asked[0], want[0]) {
-		t.Errorf("in a request: %v, %v; want %v", asked, err, want)
+	for _, name := range []string{"clock", "Clock", "Uhrzeit"} {
+		asked, err := s.RowsFromInputs(1,
+			maps.All(map[string][]any{"at": {"2026-04-21"}, name: {"15:00"}}))
+		if err != nil || !slices.Equal(asked[0], want[0]) {
+			t.Errorf("%s in a request: %v, %v; want %v", name, asked, err, want)
+		}
+		rows, _, err := datatest.ReadAll(s, name+",at,y\n15:00,2026-04-21,0\n")
+		if err != nil || !slices.Equal(rows[0], want[0]) {
+			t.Errorf("%s in a file: %v, %v; want %v", name, rows, err, want)
+		}
 	}
 	for file, want := range map[string]string{
 		"at,y\n2026-04-21,0\n":             `column "clock" is missing`,

@@ -107,7 +107,7 @@ func essence(c Column) Column {
 	c.Group, c.Entity, c.Inherit, c.Shareable = false, false, false, false
 	c.Remarks, c.Purchase = false, nil
 	c.Counter = false
-	c.TimeOfDay = ""
+	c.TimeOfDay = nil
 	c.Count = false
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
@@ -202,7 +202,7 @@ func SameInputs(a, b *Schema) bool {
 		for _, c := range s.Columns {
 			c.Zone, c.Inherit = "", false
 			c.Counter = false
-			c.TimeOfDay = ""
+			c.TimeOfDay = nil
 			if !c.isIdentifier() && !c.describesAction() {
 				out.Columns = append(out.Columns, c)
 			}

@@ -24,7 +24,7 @@ func (s *Schema) Complete() {
 		composeAll(c.Categories)
 		composeAll(c.Aliases)
 		c.Since = Composed(c.Since)
-		c.TimeOfDay = Composed(c.TimeOfDay)
+		composeAll(c.TimeOfDay)
 		composeAll(c.OneOf)
 		composeAll(c.NoneOf)
 		composeAll(c.Pending)

@@ -122,8 +122,8 @@ type Column struct {
 	// Zone is the time zone of a time column, as a name or an offset such as +08:00. The hour,
 	// weekday and month are derived in this zone.
 	Zone string `json:"zone,omitempty"`
-	// TimeOfDay names the file column that holds the time of day for this column's dates.
-	TimeOfDay string `json:"timeOfDay,omitempty"`
+	// TimeOfDay lists the names that files give to the column with the time of day of these dates.
+	TimeOfDay []string `json:"timeOfDay,omitempty"`
 	// Counter marks a time column whose numbers only order the rows, such as order numbers. Without
 	// it, a number from 20,000 to 80,000 is a spreadsheet's serial date.
 	Counter bool `json:"counter,omitempty"`

@@ -64,11 +64,34 @@ func cutDay(text string) (day, zone string, ok bool) {
 // TimesOfDay returns the names of the file columns that Column.TimeOfDay refers to.
 func TimesOfDay(s *Schema) (names []string) {
 	for i := range s.Columns {
-		if name := s.Columns[i].TimeOfDay; name != "" {
-			names = append(names, name)
-		}
+		names = append(names, s.Columns[i].TimeOfDay...)
 	}
 	return names
+}
+
+var withoutGaps = strings.NewReplacer(" ", "", "_", "", "-", "")
+
+// HoldsTimeOfDay reports whether a file's column or a request's input holds the times of day of
+// column c. Case and separators do not matter, as in "Order Time" and "order_time".
+func HoldsTimeOfDay(c *Column, name string) bool {
+	return slices.ContainsFunc(c.TimeOfDay, func(own string) bool {
+		return strings.EqualFold(withoutGaps.Replace(own), withoutGaps.Replace(name))
+	})
+}
+
+// IsTimeOfDay reports whether HoldsTimeOfDay is true for any column.
+func IsTimeOfDay(s *Schema, name string) bool {
+	return s.columnThat(func(c *Column) bool { return HoldsTimeOfDay(c, name) }) != nil &&
+		s.column(name) < 0
+}
+
+// AddTimesOfDay adds the names that c.TimeOfDay lacks.
+func AddTimesOfDay(c *Column, names []string) {
+	for _, name := range names {
+		if !slices.Contains(c.TimeOfDay, name) {
+			c.TimeOfDay = append(slices.Clip(c.TimeOfDay), name)
+		}
+	}
 }
 
 // ignoreTimesOfDay lists the columns with times of day in Ignore, because they are not stored.
@@ -81,32 +104,31 @@ func (s *Schema) ignoreTimesOfDay() {
 }
 
 func (s *Schema) checkTimeOfDay(c *Column) error {
-	switch {
-	case c.TimeOfDay == "":
-	case c.Kind != Time && c.Since == "" || c.Counter:
-		return errors.New("only a column of dates can set timeOfDay")
-	case !Readable(c.TimeOfDay) || s.field(c.TimeOfDay) >= 0:
-		return fmt.Errorf("timeOfDay is %q; expected the name of a column that the file has, but the "+
-			"schema's columns do not list", c.TimeOfDay)
+	for _, name := range c.TimeOfDay {
+		switch {
+		case c.Kind != Time && c.Since == "" || c.Counter:
+			return errors.New("only a column of dates can set timeOfDay")
+		case !Readable(name) || s.field(name) >= 0:
+			return fmt.Errorf("timeOfDay lists %q; expected the name of a column that the file has, but "+
+				"the schema's columns do not list", name)
+		}
 	}
 	return nil
 }
 
 // withJoinedTimes returns the inputs of a request, with each time of day moved to its date.
 func (s *Schema) withJoinedTimes(inputs iter.Seq2[string, *Values]) iter.Seq2[string, *Values] {
-	names := TimesOfDay(s)
-	if names == nil {
+	if TimesOfDay(s) == nil {
 		return inputs
 	}
 	type input struct {
 		name   string
 		values Values
 	}
-	var others []input
-	clocks := map[string]*Values{}
+	var others, clocks []input
 	for name, values := range inputs {
-		if slices.Contains(names, name) {
-			clocks[name] = new(*values)
+		if IsTimeOfDay(s, name) {
+			clocks = append(clocks, input{name, *values})
 		} else {
 			others = append(others, input{name, *values})
 		}
@@ -114,8 +136,11 @@ func (s *Schema) withJoinedTimes(inputs iter.Seq2[string, *Values]) iter.Seq2[st
 	return func(yield func(string, *Values) bool) {
 		for _, in := range others {
 			values := &in.values
-			if k := s.column(in.name); k >= 0 && clocks[s.Columns[k].TimeOfDay] != nil {
-				values = joinValues(values, clocks[s.Columns[k].TimeOfDay])
+			k := s.column(in.name)
+			for _, clock := range clocks {
+				if k >= 0 && HoldsTimeOfDay(&s.Columns[k], clock.name) {
+					values = joinValues(values, &clock.values)
+				}
 			}
 			if !yield(in.name, values) {
 				return

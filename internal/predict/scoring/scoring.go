@@ -4,7 +4,6 @@
 package scoring
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -45,18 +44,34 @@ func Describe(m *model.Model) Model {
 		Refuses: m.Unseen == model.UnseenRefuse}
 }
 
-// WithTableOptions returns a copy of a release's schema that reads files in the same way as a
-// node's table does. The copy has the table's time zone and column aliases. If the table treats
-// different spellings of a category as one value, so does the copy (see FoldsAllCategories). No
-// categories or other data are copied from the table.
-func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
+// WithCellOptions returns a copy of a release's schema that reads cells as a node's table does. The
+// copy has the table's time zone, counter and times of day, and its rules for the spelling of ids
+// and categories (see FoldsAllCategories). No categories or other data are copied from the table.
+func WithCellOptions(release, table *schemas.Schema) *schemas.Schema {
 	if schemas.HasCounter(table) && !schemas.HasParts(release) {
 		release = schemas.WithCounter(release)
 	}
 	s := *release.WithZone(table.Zone())
-	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
+	s.Grow = FoldsAllCategories(table)
 	s.FoldWidth = table.FoldWidth
 	s.FoldIDs = table.FoldIDs
+	s.Columns = slices.Clone(s.Columns)
+	for _, c := range table.Columns {
+		if c.TimeOfDay == nil {
+			continue
+		}
+		if k := schemas.ColumnIndex(&s, c.Name); k >= 0 {
+			schemas.AddTimesOfDay(&s.Columns[k], c.TimeOfDay)
+		}
+	}
+	return &s
+}
+
+// WithTableOptions is like WithCellOptions, for files. The copy also has the table's column aliases,
+// and ignores its other columns.
+func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
+	s := *WithCellOptions(release, table)
+	s.Ignore = nil
 	others := slices.Concat(release.Ignore, table.Ignore)
 	named := func(name string) int {
 		return slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })
@@ -71,7 +86,6 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 		s.Columns[k].Aliases = slices.DeleteFunc(slices.Clone(c.Aliases),
 			func(alias string) bool { return named(alias) >= 0 })
 		aliases = append(aliases, c.Aliases...)
-		s.Columns[k].TimeOfDay = cmp.Or(c.TimeOfDay, s.Columns[k].TimeOfDay)
 	}
 	for _, name := range others {
 		if named(name) < 0 && !slices.Contains(aliases, name) && !slices.Contains(s.Ignore, name) {

@@ -8,47 +8,25 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// A node must parse a prediction request in the same way as an imported row. These settings of the
-// node's table therefore override those of the release:
-//
-//   - The hour of a timestamp is computed in the table's time zone. If the table has no time zone,
-//     the hour is used as written.
-//   - If the table's schema has the setting `grow: true`, categories are matched regardless of case
-//     and whitespace.
-//   - Ids are hashed as the table hashes them; see Schema.FoldIDs.
-//   - If the table's times are a counter, no number is a serial date.
-
-// inputFormat holds the settings with which a table parses times and categories, so that prediction
-// requests can be parsed in the same way. A nil inputFormat keeps the settings of the model's
-// schema.
+// inputFormat makes a node parse prediction requests in the same way as the rows that its table
+// imports; see scoring.WithCellOptions. A nil inputFormat keeps the settings of the model's schema.
 type inputFormat struct {
-	name            string
-	foldsCategories bool // whether categories are matched ignoring case and spaces
-	foldsWidth      bool // see Schema.FoldWidth
-	foldsIDs        bool // see Schema.FoldIDs
-	counter         bool // see Column.Counter
+	table *schemas.Schema
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
 }
 
-// apply returns a version of the schema s that parses times and matches categories as the node's
-// table does.
+// apply returns a version of the schema s that reads cells as the table does.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
-	if z == nil || s.Zone() == z.name && !z.foldsCategories && s.FoldIDs == z.foldsIDs &&
-		!z.counter {
+	if z == nil {
 		return s
 	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if z.from != s {
-		to := *s.WithZone(z.name)
-		if z.counter && !schemas.HasParts(s) {
-			to = *schemas.WithCounter(&to)
-		}
-		to.Grow, to.FoldWidth = z.foldsCategories, z.foldsWidth
-		to.FoldIDs = z.foldsIDs
-		z.from, z.to = s, &to
+		z.from = s
+		z.to = scoring.WithCellOptions(s, z.table)
 	}
 	return z.to
 }
@@ -66,15 +44,9 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 		return in
 	}
 	in = withoutIgnored(in, table.Schema(), m.model.Schema)
-	name, folds := table.Schema().Zone(), scoring.FoldsAllCategories(table.Schema())
 	in.format = m.format.Load()
-	width := table.Schema().FoldWidth
-	ids := table.Schema().FoldIDs
-	counter := schemas.HasCounter(table.InputSchema())
-	if z := in.format; z == nil || z.name != name || z.foldsCategories != folds ||
-		z.foldsWidth != width || z.counter != counter || z.foldsIDs != ids {
-		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width,
-			counter: counter, foldsIDs: ids}
+	if own := table.InputSchema(); in.format == nil || in.format.table != own {
+		in.format = &inputFormat{table: own}
 		m.format.Store(in.format)
 	}
 	return in
@@ -86,12 +58,20 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	ignored := func(t Tensor) bool {
 		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&
-			!hasColumn(release, t.Name) && !slices.Contains(schemas.TimesOfDay(release), t.Name)
+			!hasColumn(release, t.Name) && !schemas.IsTimeOfDay(release, t.Name) &&
+			!isTimeOfDayIn(table, release, t.Name)
 	}
 	if !slices.ContainsFunc(in.tensors, ignored) {
 		return in
 	}
 	return in.without(ignored)
+}
+
+// isTimeOfDayIn reports whether the table joins the named input to a column that the release has.
+func isTimeOfDayIn(table, release *schemas.Schema, name string) bool {
+	return slices.ContainsFunc(table.Columns, func(c schemas.Column) bool {
+		return schemas.HoldsTimeOfDay(&c, name) && hasColumn(release, c.Name)
+	})
 }
 
 // ignored returns the names of inputs that are accepted but have no effect: the label, and the
@@ -100,7 +80,8 @@ func (s *Server) ignored(m *release) []string {
 	schema := m.model.Schema
 	names := slices.Concat([]string{schema.Label}, schema.Ignore)
 	if table, _ := s.deps.table(schema); table != nil && table.Schema() != nil {
-		names = append(names, table.Schema().Ignore...)
+		names = slices.DeleteFunc(append(names, table.Schema().Ignore...),
+			func(name string) bool { return isTimeOfDayIn(table.Schema(), schema, name) })
 	}
 	further := slices.Concat(s.extraInputs(m), schemas.TimesOfDay(schema))
 	names = slices.DeleteFunc(names, func(name string) bool {

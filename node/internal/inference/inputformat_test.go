@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"maps"
 	"testing"
 
 	"choir.example/internal/data/schemas"
@@ -8,9 +9,28 @@ import (
 
 func TestRequestsSpellIDsAsTheTableDoes(t *testing.T) {
 	for _, table := range []bool{true, false} {
-		format := &inputFormat{foldsIDs: table}
+		format := &inputFormat{table: &schemas.Schema{FoldIDs: table}}
 		if got := format.apply(&schemas.Schema{FoldIDs: !table}).FoldIDs; got != table {
 			t.Errorf("the table has foldIds %v, but requests are read with %v", table, got)
 		}
+	}
+}
+
+func TestRequestsNameTheTimeOfDayAsTheTableDoes(t *testing.T) {
+	schema := func(timeOfDay string) *schemas.Schema {
+		s := &schemas.Schema{Label: "y", Columns: []schemas.Column{
+			{Name: "at", Kind: schemas.Time, TimeOfDay: []string{timeOfDay}},
+			{Name: "y", Kind: schemas.Boolean}}}
+		s.Complete()
+		return s
+	}
+	table, release := schema("Uhrzeit"), schema("Time")
+	if in := withoutIgnored(inputs{tensors: []Tensor{{Name: "Uhrzeit"}}}, table, release); len(in.tensors) != 1 {
+		t.Error("the time of day is dropped as an ignored column")
+	}
+	rows, err := (&inputFormat{table: table}).apply(release).RowsFromInputs(1,
+		maps.All(map[string][]any{"at": {"2026-03-01"}, "Uhrzeit": {"12:00"}}))
+	if noon := 1772366400.0; err != nil || rows[0][0] != noon {
+		t.Errorf("got %f, %v", rows, err)
 	}
 }

@@ -207,7 +207,7 @@ var datatypes = map[schemas.Kind]string{
 func (m *release) inputs() (inputs []Tensor) {
 	columns := m.model.Schema.Columns
 	zoned := slices.ContainsFunc(columns,
-		func(c schemas.Column) bool { return c.Part != "" || c.Since != "" || c.TimeOfDay != "" })
+		func(c schemas.Column) bool { return c.Part != "" || c.Since != "" || c.TimeOfDay != nil })
 	for _, c := range columns {
 		if c.Name == m.model.Schema.Label || c.FromHistory {
 			continue
@@ -220,8 +220,8 @@ func (m *release) inputs() (inputs []Tensor) {
 			in.Datatype = "BYTES"
 		}
 		inputs = append(inputs, in)
-		if c.TimeOfDay != "" {
-			inputs = append(inputs, Tensor{Name: c.TimeOfDay, Datatype: "BYTES", Shape: []int{-1}})
+		if len(c.TimeOfDay) > 0 {
+			inputs = append(inputs, Tensor{Name: c.TimeOfDay[0], Datatype: "BYTES", Shape: []int{-1}})
 		}
 	}
 	return inputs

@@ -154,7 +154,7 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 		add(has[Input] && !slices.Contains(h.Plans, own.Name), "attribute")
 		add(slices.Contains(h.Plans, own.Name), "plan")
 	}
-	add(own.TimeOfDay != "", "with "+own.TimeOfDay)
+	add(len(own.TimeOfDay) > 0, "with "+strings.Join(own.TimeOfDay, " or "))
 	add(own.Zone != "", "zone "+own.Zone)
 	add(label && s.LabelDelay != "", "final after "+s.LabelDelay)
 	add(label && s.Baskets, "recommended")

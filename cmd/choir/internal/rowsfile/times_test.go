@@ -53,6 +53,8 @@ func TestDraftJoinsDateAndTime(t *testing.T) {
 	split := func(i int) string { return fmt.Sprintf("2026-03-%02d,%02d:15:00", 1+i/24, i%24) }
 	twice := func(i int) string { return split(i) + "," + split(i+30) }
 	whole := func(i int) string { return strings.Replace(split(i), ",", " ", 1) }
+	later := func(i int) string { return split(i + 300) }
+	day := func(i int) string { return later(i)[:len("2026-03-01")] }
 	var objects string
 	for i := range 200 {
 		date, clock, _ := strings.Cut(split(i), ",")
@@ -60,15 +62,24 @@ func TestDraftJoinsDateAndTime(t *testing.T) {
 	}
 	checkDrafts(t, map[string]draftCase{
 		"plain names": {files: withCells("Date,Time", split),
-			want: all("Date, kind: time, .*timeOfDay: Time", "name: Date_hour")},
-		"JSON": {files: all(objects), want: all("timeOfDay: time")},
+			want: all("Date, kind: time, .*timeOfDay: .Time.", "name: Date_hour")},
+		"JSON": {files: all(objects), want: all("timeOfDay: .time.")},
 		"two pairs": {files: withCells("order_date,order_time,ship_date,ship_time", twice),
-			want: all("order_date, .*timeOfDay: order_time", "ship_date, .*timeOfDay: ship_time")},
+			want: all("order_date, .*timeOfDay: .order_time.", "ship_date, .*timeOfDay: .ship_time.")},
 		"other subjects": {files: withCells("signup_date,call_time", split), not: all("timeOfDay")},
 		"a duration":     {files: withCells("date,time_taken", split), not: all("timeOfDay")},
+		"no time word":   {files: withCells("date,prep", split), not: all("timeOfDay")},
+		"another event":  {files: withCells("date,delivered_time", split), not: all("timeOfDay")},
+		"a bare name": {files: withCells("order_date,Uhrzeit,prep",
+			func(i int) string { return split(i) + ",00:12:30" }), want: all("timeOfDay: .Uhrzeit.")},
+		"two names": {files: append(withCells("Date,Time", split), withCells("Date,Uhrzeit", later)...),
+			jointOnly: true, want: all("timeOfDay: .Time, Uhrzeit.", "Date_hour")},
+		"a shop with only dates": {files: append(withCells("Date,Time", split), withCells("Date", day)...),
+			jointOnly: true, want: all("Date, kind: time", "another file lacks"),
+			not: all("timeOfDay", "Date_hour")},
 		"ignored": {files: withCells("Date,Time", split), flags: DraftFlags{Ignore: all("Time")},
 			not: all("timeOfDay")},
 		"one shop of two": {files: append(withCells("Date", whole), withCells("Date,Time", split)...),
-			jointOnly: true, want: all("timeOfDay: Time")},
+			jointOnly: true, want: all("timeOfDay: .Time.")},
 	})
 }

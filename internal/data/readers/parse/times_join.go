@@ -12,15 +12,6 @@ import (
 
 // This file applies Column.TimeOfDay to a line, before anything else reads the line's dates.
 
-var withoutGaps = strings.NewReplacer(" ", "", "_", "", "-", "")
-
-// isTimeOfDay reports whether a file's column holds the times of day of column c. The files of
-// several shops may spell its name differently, as in "Order Time" and "order_time".
-func isTimeOfDay(c *schemas.Column, name string) bool {
-	return c.TimeOfDay != "" &&
-		strings.EqualFold(withoutGaps.Replace(c.TimeOfDay), withoutGaps.Replace(name))
-}
-
 // joinTime returns a date of column c with its time of day. `clock` is nil if the line lacks that
 // column, which is an error if the date needs it: the row would silently move to midnight.
 func (f *rowReader) joinTime(
@@ -33,7 +24,7 @@ func (f *rowReader) joinTime(
 	case f.fields.config.scoring == nil && !strings.Contains(date, ":") &&
 		schemas.IsDay(strings.TrimSpace(date)):
 		err := fmt.Errorf("the date has no time of day, and column %s is missing; add that column, or "+
-			"write the time after the date", schemas.Quoted(c.TimeOfDay))
+			"write the time after the date", schemas.Quoted(c.TimeOfDay[0]))
 		return "", f.locator.badRow(f.name, line, []validate.CellError{{Column: c.Name, Err: err}})
 	}
 	return date, nil
@@ -48,17 +39,21 @@ type timeJoin struct {
 func findTimeJoins(s *schemas.Schema, header []string) (joins []timeJoin) {
 	for k := range s.Columns {
 		c := &s.Columns[k]
-		if c.TimeOfDay == "" {
+		if len(c.TimeOfDay) == 0 {
 			continue
 		}
 		date := slices.IndexFunc(header,
 			func(name string) bool { return schemas.FieldIndex(s, name) == k })
-		clock := slices.IndexFunc(header, func(name string) bool { return isTimeOfDay(c, name) })
 		if date >= 0 {
-			joins = append(joins, timeJoin{c, date, clock})
+			joins = append(joins, timeJoin{c, date, clockIndex(c, header)})
 		}
 	}
 	return joins
+}
+
+// clockIndex returns the index of the name that holds the times of day of column c, or -1.
+func clockIndex(c *schemas.Column, names []string) int {
+	return slices.IndexFunc(names, func(name string) bool { return schemas.HoldsTimeOfDay(c, name) })
 }
 
 // nextJoined is like Table.Next, but adds the times of day to their dates.
@@ -89,12 +84,12 @@ func (f *LineReader) joinTimes(text []byte) ([]byte, error) {
 	}
 	for _, name := range names {
 		k := f.column(name)
-		if k < 0 || f.schema.Columns[k].TimeOfDay == "" {
+		if k < 0 || len(f.schema.Columns[k].TimeOfDay) == 0 {
 			continue
 		}
 		c := &f.schema.Columns[k]
 		var clock *string
-		if at := slices.IndexFunc(names, func(key string) bool { return isTimeOfDay(c, key) }); at >= 0 {
+		if at := clockIndex(c, names); at >= 0 {
 			clock = new(CellText(object[names[at]]))
 		}
 		date := CellText(object[name])

@@ -164,7 +164,7 @@ func (p Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 			column.Skip = column.Unreadable != ""
 		case slices.Contains(s.Ignore, name):
 			column.Skip = !strings.EqualFold(name, schemas.Composed(p.extraColumn)) &&
-				!slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return isTimeOfDay(&c, name) })
+				!schemas.IsTimeOfDay(s, name)
 		// Accept a column that the schema does not list, if the schema has the setting `grow:
 		// true`.
 		case k < 0 && s.Grow:

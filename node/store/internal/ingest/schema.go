@@ -144,11 +144,13 @@ func keepTimes(held, given *schemas.Schema) (*schemas.Schema, error) {
 			continue
 		}
 		was := &held.Columns[k]
-		if was.TimeOfDay == "" && c.TimeOfDay != "" && slices.Contains(held.Ignore, c.TimeOfDay) {
+		at := slices.IndexFunc(held.Ignore,
+			func(name string) bool { return schemas.HoldsTimeOfDay(c, name) })
+		if len(was.TimeOfDay) == 0 && at >= 0 {
 			return nil, fmt.Errorf("column %s: the stored rows lack the time of day in column %s; delete "+
-				"all imports first, or remove timeOfDay", c.Name, c.TimeOfDay)
+				"all imports first, or remove timeOfDay", c.Name, held.Ignore[at])
 		}
-		c.TimeOfDay = cmp.Or(c.TimeOfDay, was.TimeOfDay)
+		schemas.AddTimesOfDay(c, was.TimeOfDay)
 		c.Counter = c.Counter || was.Counter
 	}
 	return &next, nil
