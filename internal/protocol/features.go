@@ -237,7 +237,7 @@ const (
 	SurplusFromFloor Feature = V7
 	// TimeColumns adds the column keys counter and timeOfDay.
 	TimeColumns Feature = V7
-	// CancelledLines lets a schema with totals have cancelled columns.
+	// CancelledLines lets a schema with totals have cancelled columns, and those have noneOf.
 	CancelledLines Feature = V7
 	// CountedLines adds the column key count.
 	CountedLines Feature = V7

@@ -30,6 +30,28 @@ func TestStoredTimesSayWhetherANumberIsASerialDate(t *testing.T) {
 	}
 }
 
+func TestStoredSerialDatesAreRefusedUntilTheOwnerDecides(t *testing.T) {
+	// Version 6 stored the serial date 46082 as that many seconds, which is 12:48:02.
+	e := newEventTable(t, eventSchema())
+	e.file(eventHeader + "1970-01-01T12:48:02Z,s,,view,a,\n")
+	e.restart()
+	for _, at := range []string{"46083", "2026-03-02"} {
+		_, err := e.tryFile(eventHeader + at + ",s,,view,b,\n")
+		if err == nil || !strings.Contains(err.Error(), "counter: true") {
+			t.Errorf("%s: got %v", at, err)
+		}
+	}
+	if _, err := e.tryPost(`{"at":46083,"session":"s","item":"b"}`, ""); err == nil {
+		t.Error("a posted serial date is stored")
+	}
+	e.file(eventHeader + "12:48:03,s,,view,b,\n") // the stored times may also be times of day
+	must(t, e.SetSchema(schemas.WithCounter(eventSchema())))
+	e.file(eventHeader + "46084,s,,view,c,\n")
+	if _, times := e.read(); !slices.Equal(times, []float64{46082, 46083, 46084}) {
+		t.Errorf("got %f", times)
+	}
+}
+
 func TestTableWithRowsKeepsItsTimeOfDay(t *testing.T) {
 	schema := func(timeOfDay ...string) *schemas.Schema {
 		s := eventSchema()

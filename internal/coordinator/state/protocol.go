@@ -403,7 +403,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			Cancelled, Count, Counter bool
 			Percent                   bool
 			Bits                      int
-			TimeOfDay                 []string
+			NoneOf, TimeOfDay         []string
 		}
 	}
 	needed := uint32(protocol.Oldest)
@@ -412,7 +412,7 @@ func SchemaNeeds(schema []byte) uint32 {
 	}
 	for _, c := range s.Columns {
 		needed = max(needed,
-			protocol.CancelledLines.NeededIf(c.Cancelled && s.History.Totals),
+			protocol.CancelledLines.NeededIf(c.Cancelled && (s.History.Totals || c.NoneOf != nil)),
 			protocol.CountedLines.NeededIf(c.Count),
 			protocol.DeepImages.NeededIf(c.Bits != 0),
 			protocol.TimeColumns.NeededIf(c.Counter || c.TimeOfDay != nil),

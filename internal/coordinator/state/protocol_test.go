@@ -132,6 +132,7 @@ func TestNewKeysOfTimeColumnsNeedNewNodes(t *testing.T) {
 	for column, want := range map[string]uint32{
 		`{"name":"counter","kind":"time"}`:              protocol.Oldest,
 		`{"name":"at","kind":"time","counter":true}`:    protocol.TimeColumns.Version(),
+		`{"name":"s","cancelled":true,"noneOf":["a"]}`:  protocol.CancelledLines.Version(),
 		`{"name":"at","kind":"time","timeOfDay":["t"]}`: protocol.TimeColumns.Version(),
 	} {
 		if got := SchemaNeeds([]byte(`{"columns":[` + column + `]}`)); got != want {

@@ -2,7 +2,6 @@ package infer
 
 import (
 	"fmt"
-	"slices"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer/coltype"
@@ -46,14 +45,10 @@ func (f *forecast) cancelledColumn(d *Draft, one *sharedColumn) (c schemas.Colum
 		one.name == d.Schema.Label || one.all == f.when || !schemas.Readable(one.name) {
 		return c, false
 	}
-	switch {
-	case p.asCancelled(d.Rows):
-		c = p.column
-	case coltype.Status(p.name):
-		c = schemas.Column{Cancelled: true, OneOf: coltype.FutureCancellations(p.nonNullWords())}
-	default:
+	if !p.asCancelled(d.Rows) {
 		return c, false
 	}
+	c = p.column
 	c.Name = one.name
 	c.Kind = schemas.Boolean
 	c.Aliases = f.otherNames(one)
@@ -64,9 +59,15 @@ func (f *forecast) cancelledColumn(d *Draft, one *sharedColumn) (c schemas.Colum
 	if !coltype.Status(p.name) {
 		return c, !areReturns(marked, func(string) bool { return true })
 	}
-	c.OneOf = slices.DeleteFunc(c.OneOf, func(status string) bool {
-		return areReturns(marked, func(cell string) bool { return schemas.Lists([]string{status}, cell) })
-	})
+	statuses := c.OneOf
+	c.OneOf = nil
+	for _, status := range statuses {
+		if areReturns(marked, func(cell string) bool { return schemas.Lists([]string{status}, cell) }) {
+			c.NoneOf = append(c.NoneOf, status)
+		} else {
+			c.OneOf = append(c.OneOf, status)
+		}
+	}
 	return c, len(c.OneOf) > 0
 }
 

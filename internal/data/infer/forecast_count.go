@@ -1,19 +1,29 @@
 package infer
 
 import (
+	"fmt"
 	"slices"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 // countLines gives a forecast a label that is 1 in every line, if the caller has named no label and
-// no column says how much was sold.
+// no column says how much was sold. It asks about a column that might.
 func (c *collection) countLines() error {
 	ch := c.choices
 	if ch.Horizon == "" || c.options.Label != "" || !c.guessesYes || c.events ||
 		slices.ContainsFunc(c.columns, c.mayBeForecast) {
 		return nil
+	}
+	for _, one := range c.columns {
+		if c.isAmount(one) && one.every((*profile).mayBeUnits) {
+			return usererr.WithHint(fmt.Errorf("--horizon: column %s may hold the units that were sold",
+				one.name), "pass "+dialects.FlagText("label", one.name)+" to sum it, or "+
+				dialects.FlagText("ignore", one.name)+" to count the lines")
+		}
 	}
 	name := "count"
 	for c.column(name) != nil {
@@ -32,12 +42,10 @@ func (c *collection) countLines() error {
 
 // mayBeForecast reports whether a column holds the units of lines, or the values of time series.
 func (c *collection) mayBeForecast(one *sharedColumn) bool {
-	isAmount := func(p *profile) bool { return p != nil && p.mayBeAmount() }
-	if !slices.ContainsFunc(one.in, isAmount) || one == c.column(c.options.NodesBy) ||
-		slices.Contains(c.entityColumns(c.choices.History...), one) {
+	if !c.isAmount(one) {
 		return false
 	}
-	if one.every((*profile).mayBeUnits) {
+	if one.every(func(p *profile) bool { return p.isUnits() || p.header.Outcome }) {
 		return true
 	}
 	return slices.ContainsFunc(c.columns, func(when *sharedColumn) bool {
@@ -49,6 +57,12 @@ func (c *collection) mayBeForecast(one *sharedColumn) bool {
 	})
 }
 
+// isAmount reports whether a column has amounts in some file, and no other use.
+func (c *collection) isAmount(one *sharedColumn) bool {
+	return slices.ContainsFunc(one.in, func(p *profile) bool { return p != nil && p.mayBeAmount() }) &&
+		one != c.column(c.options.NodesBy) && !slices.Contains(c.entityColumns(c.choices.History...), one)
+}
+
 // mayBeAmount reports whether the column holds numbers other than ids, codes and times.
 func (p *profile) mayBeAmount() bool {
 	h := p.header
@@ -57,10 +71,18 @@ func (p *profile) mayBeAmount() bool {
 		(h.Outcome || !isCode)
 }
 
-// mayBeUnits reports whether an amount may be a number of units, as opposed to money.
+// isUnits reports whether the name of an amount says that it is what was sold.
+func (p *profile) isUnits() bool {
+	return coltype.Quantity(p.name) || quantityColumn([]*profile{p}) != nil ||
+		coltype.Demand(p.name) && p.whole && !p.hasUnits()
+}
+
+// mayBeUnits reports whether an amount may be a number of units, as opposed to money or a serial
+// number.
 func (p *profile) mayBeUnits() bool {
-	return coltype.Quantity(p.name) || p.header.Outcome ||
-		p.whole && !p.hasUnits() && !coltype.Price(p.name) && !p.longNumbers()
+	const maxSmallestLine = 1000
+	return p.whole && !p.hasUnits() && p.low <= maxSmallestLine && !p.longNumbers() &&
+		!coltype.Price(p.name) && !coltype.PointOfSale(p.name)
 }
 
 // addCount adds the profile of a column that is 1 in all rows that have been read.

@@ -44,6 +44,13 @@ func TestForecastsFindCancelledLines(t *testing.T) {
 		{"status", "2,paid", "1,Cancelled", "cancelled", true},
 		{"status", "2,delivered", "1,shipped", "cancelled", true},
 		{"status", "2,paid", "-1,refunded", "refunded", false},
+		{"status", "2,Shipped", "1,Cancelled by customer", "Cancelled by customer", true},
+		{"status", "2,OK", "1,void", "void", true},
+		{"status", "2,OK", "1,Done", "cancelled", true},
+		{"status", "2,OK", "1,Stornierung", "Stornierung", true},
+		{"status", "2,not cancelled", "1,cancelled", "not cancelled", false},
+		{"status", "2,paid", "1,partially_refunded", "partially_refunded", false},
+		{"status", "2,paid", "-1,Refund to card", "Refund to card", false},
 		{"state", "2,Ohio", "1,Utah", "cancelled", false},
 		{"cancelled_at", "2,", "1,2024-03-01", "2024-03-02", true},
 		{"cancelled_at", "2,", "1,", "2024-03-02", true},
@@ -62,9 +69,87 @@ func TestForecastsFindCancelledLines(t *testing.T) {
 				x := make([]float64, 1)
 				return own.Cancelled && schemas.FromText(&own, c.cell, x) == nil && x[0] == 1
 			})
+			if err := importText(s, text); err != nil {
+				t.Errorf("%+v: %v", c, err)
+			}
 			if got != c.cancelled {
 				t.Errorf("%+v in %d files: %s", c, len(files), s.Encode())
 			}
+		}
+	}
+}
+
+func importText(s *schemas.Schema, text string) error {
+	_, err := readers.Format("").Read(strings.NewReader(text), "f", s, readers.CSV{Growth: growth.New(s)},
+		func(int, schemas.Row) error { return nil })
+	return err
+}
+
+func TestANewSpellingOfACancellationIsRefused(t *testing.T) {
+	text := salesLines(",quantity,status", func(i int) string { return fmt.Sprintf(",%d,paid", 1+i%3) })
+	for _, later := range []string{"sold_on,item,quantity,status\n2024-03-01,tea,1,%s\n",
+		`{"sold_on":"2024-03-01","item":"tea","quantity":1,"status":%q}`} {
+		s := draftForecast(t, "quantity", text)
+		if err := importText(s, fmt.Sprintf(later, "in transit")); err != nil {
+			t.Error(err)
+		}
+		later = fmt.Sprintf(later, "Cancelled by seller")
+		if err := importText(s, later); err == nil || !strings.Contains(err.Error(), "noneOf") {
+			t.Errorf("%s: got %v", later, err)
+		}
+		s.Columns[schemas.ColumnIndex(s, "status")].NoneOf = []string{"cancelled by seller"}
+		if err := errors.Join(s.Validate(), importText(schemas.WithoutGrowth(s), later)); err != nil {
+			t.Errorf("with noneOf: %v", err)
+		}
+	}
+}
+
+func TestDraftAsksBeforeItListsARareStatus(t *testing.T) {
+	for _, c := range []struct {
+		status string
+		public []string
+		asks   bool
+	}{
+		{"Cancelled by seller", nil, false},
+		{"Cancelled by Anna Schmidt", nil, true},
+		{"Cancelled by Anna Schmidt", []string{"status"}, false},
+	} {
+		text := salesLines(",quantity,status", func(i int) string { return fmt.Sprintf(",%d,paid", 1+i%3) })
+		file := File{Name: "f.csv", Reader: strings.NewReader(strings.Replace(text, "paid", c.status, 1))}
+		d, err := FromOneFile(readers.FormatCSV, file,
+			JointOptions{Choices: Choices{History: []string{"item"}, Horizon: "7d", PublicValues: c.public}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if asks := len(d.Questions) > 0; asks != c.asks {
+			t.Errorf("%+v: %+v", c, d.Questions)
+		}
+	}
+}
+
+func TestOtherNumbersAreNoQuantity(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, distinct int
+		want            string // the label, or a part of the error
+	}{
+		"transaction": {100000, 1000, "count"}, "ticket": {1, 1000, "count"}, "table": {1, 19, "count"},
+		"x": {100000, 1000, "count"}, "sales": {2, 9, "sales"}, "cups": {1, 4, "cups may hold"},
+	} {
+		text := salesLines(","+name+",price",
+			func(i int) string { return fmt.Sprintf(",%d,%d.25", c.first+i%c.distinct, 1+i%7) })
+		draft := func(ignore ...string) string {
+			d, err := FromOneFile(readers.FormatCSV, File{Name: "f.csv", Reader: strings.NewReader(text)},
+				JointOptions{Choices: Choices{History: []string{"item"}, Horizon: "7d", Ignore: ignore}})
+			if err != nil {
+				return err.Error()
+			}
+			return d.Schema.Label
+		}
+		if got := draft(); got != c.want && !strings.Contains(got, "column "+c.want) {
+			t.Errorf("with %s: got %s, want %s", name, got, c.want)
+		}
+		if got := draft(name); got != "count" {
+			t.Errorf("with --ignore %s: got %s", name, got)
 		}
 	}
 }

@@ -120,6 +120,11 @@ func (d *drafter) guessLabel() *profile {
 	if p := quantityColumn(d.columns); d.choices.Horizon != "" && p != nil && !p.excluded && !p.kept {
 		return p
 	}
+	if p := d.lastColumn(func(p *profile) bool {
+		return d.choices.Horizon != "" && p.mayBeAmount() && p.isUnits()
+	}); p != nil {
+		return p
+	}
 	boolean, end := d.lastColumn(whole(schemas.Boolean)),
 		d.lastColumn(func(p *profile) bool { return !p.namesNodes })
 	if item := d.itemColumn(); boolean == nil && item != nil && d.choices.Horizon == "" {

@@ -75,7 +75,7 @@ func (p *profile) asCancelled(rows int) bool {
 	c := schemas.Column{Name: p.name, Cancelled: true}
 	switch {
 	case coltype.Status(p.name):
-		if c.OneOf = coltype.CancelledStatuses(p.nonNullWords()); c.OneOf == nil {
+		if c.OneOf = p.cancelledStatuses(); c.OneOf == nil {
 			return false
 		}
 	case !coltype.Cancellation(p.name):

@@ -21,7 +21,7 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 		if column.Owner {
 			owner = column.Name
 		}
-		if column.Name == s.Label && column.OneOf != nil {
+		if (column.Name == s.Label || column.Cancelled) && column.OneOf != nil {
 			lists = append(lists, c.column(column.Name).all)
 		}
 		if len(column.Categories) == 0 || column.Part != "" {
@@ -56,6 +56,10 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounter) {
 	s := out.Schema
 	column, label := &s.Columns[schemas.ColumnIndex(s, p.name)], p.name == s.Label
+	if column.Cancelled {
+		c.guardStatuses(out, p, counter)
+		return
+	}
 	if column.OneOf != nil {
 		listNegatives(out, p, counter)
 		yes := column.OneOf[0]

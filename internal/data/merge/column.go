@@ -169,12 +169,27 @@ func (m *merger) combineStatuses(out *schemas.Column, u use) {
 	schemas.AddStatuses(out, &all)
 }
 
+// combineCounted merges the statuses that a cancelled column counts, after those that it skips.
+func (m *merger) combineCounted(out *schemas.Column, u use) {
+	out.NoneOf = appendNew(out.NoneOf, u.NoneOf)
+	for _, status := range out.NoneOf {
+		if schemas.IsOneOf(out, status) {
+			m.conflict("column %s: some drafts count the lines with the status %s, and others skip them; "+
+				"keep it in either noneOf or oneOf in all drafts", out.Name, schemas.Quoted(status))
+		}
+	}
+}
+
 // combine adds a definition of the same kind to out.
 func (m *merger) combine(out *schemas.Column, u use) {
 	out.LongTail = out.LongTail || u.LongTail
 	widen(m.out, out, &u.Column)
 	out.OneOf = appendNew(out.OneOf, u.OneOf)
-	m.combineStatuses(out, u)
+	if out.Cancelled {
+		m.combineCounted(out, u)
+	} else {
+		m.combineStatuses(out, u)
+	}
 	if u.Zone != out.Zone {
 		if out.Zone == "" || out.Zone == "UTC" { // the default of a draft
 			out.Zone = cmp.Or(u.Zone, out.Zone)

@@ -41,6 +41,10 @@ func TestDrafts(t *testing.T) {
 	const at, events = "{name: t, kind: time}, ", "|labelDelay: 7d, history: {by: [c]}"
 	const entity, forecast = at + "{name: c, entity: true}", "|history: {by: [c], step: 1d, horizon: "
 	clock := func(names string) string { return "{name: t, kind: time, timeOfDay: [" + names + "]}, " }
+	sales := func(lists string) string {
+		return "{name: s, cancelled: true, " + lists + "}, " + entity +
+			"|label: x, history: {by: [c], step: 1d, horizon: 1d, totals: true}"
+	}
 	const hour = "{name: h, of: t, part: hour}"
 	for name, c := range map[string]struct {
 		a, b    string
@@ -88,6 +92,10 @@ func TestDrafts(t *testing.T) {
 			message: "column Time, which is missing from a"},
 		"the time of day in the date": {a: at + hour, b: clock("Time") + hour,
 			want: clock("Time") + hour},
+		"statuses that count": {a: sales("oneOf: [void]"), b: sales("oneOf: [void], noneOf: [refund]"),
+			want: sales("oneOf: [void], noneOf: [refund]")},
+		"a status that only some skip": {a: sales("oneOf: [refund]"),
+			b: sales("oneOf: [void], noneOf: [refund]"), want: "conflict", message: "others skip them"},
 		"kinds conflict": {a: number, b: list("a"), want: "conflict",
 			message: "column c is a number in a, but a category in b"},
 		"ignoring a conflict": {a: number, b: list("a"), options: Options{Ignore: []string{"c"}},

@@ -52,9 +52,12 @@ func NewParser(how CSV) parse.Parser {
 // StreamBaskets returns options that build no histories; see [parse.StreamBaskets].
 func StreamBaskets(how CSV) CSV { return CSV(parse.StreamBaskets(parse.Config(how))) }
 
-// WithStoredTime returns the options of a table with rows; see [parse.WithStoredTime].
-func WithStoredTime(how CSV, stored float64) CSV {
-	return CSV(parse.WithStoredTime(parse.Config(how), stored))
+// StoredTimes describes the time column of a table.
+type StoredTimes = parse.StoredTimes
+
+// WithStoredTimes returns the options of a table with rows; see [parse.WithStoredTimes].
+func WithStoredTimes(how CSV, stored StoredTimes) CSV {
+	return CSV(parse.WithStoredTimes(parse.Config(how), stored))
 }
 
 // KeepWaiting returns options that deliver unlabelled rows; see [parse.KeepWaiting].

@@ -8,9 +8,9 @@ import (
 )
 
 // WithoutGrowth returns a copy of s without Grow, FoldWidth, TestSplit, NoCustomers,
-// LogPredictions, ReplaceGroups, Shareable, NoneOf, Pending and aliases. These settings apply only
-// to tables, and older versions cannot parse them. The same holds for FoldIDs, unless a feature is
-// hashed. If s uses none of them, the result is s itself.
+// LogPredictions, ReplaceGroups, Shareable, aliases, and the label's NoneOf and Pending. These
+// settings apply only to tables, and older versions cannot parse them. The same holds for FoldIDs,
+// unless a feature is hashed. If s uses none of them, the result is s itself.
 func WithoutGrowth(s *Schema) *Schema {
 	tableOnly := func(c Column) bool { return c.Aliases != nil || c.Shareable || HasPending(&c) }
 	if !s.Grow && !s.FoldWidth && !s.TestSplit && !s.NoCustomers && !s.LogPredictions &&
@@ -23,7 +23,9 @@ func WithoutGrowth(s *Schema) *Schema {
 	out.FoldIDs = modelFoldsIDs(s)
 	for i := range out.Columns {
 		out.Columns[i].Aliases, out.Columns[i].Shareable = nil, false
-		out.Columns[i].NoneOf, out.Columns[i].Pending = nil, nil
+		if HasPending(&out.Columns[i]) {
+			out.Columns[i].NoneOf, out.Columns[i].Pending = nil, nil
+		}
 	}
 	return &out
 }

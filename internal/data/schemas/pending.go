@@ -11,7 +11,7 @@ import (
 // that when a row is stored, so they belong to a table's schema, and jobs do not have them.
 
 // HasPending reports whether some values of a label are pending.
-func HasPending(c *Column) bool { return c.NoneOf != nil || c.Pending != nil }
+func HasPending(c *Column) bool { return c.NoneOf != nil && !c.Cancelled || c.Pending != nil }
 
 // IsPending reports whether a trimmed cell of a label has a value that says that the outcome is not
 // known yet. An empty cell has no value.
@@ -95,12 +95,13 @@ func firstCommon(a, b []string) string {
 
 func (s *Schema) checkPending(c *Column) error {
 	switch {
-	case !HasPending(c):
+	case c.NoneOf == nil && c.Pending == nil:
 		return nil
-	case c.Name != s.Label || c.Kind == ID || c.Key:
-		return errors.New("noneOf and pending apply only to a label that is neither an item nor a key")
+	case HasPending(c) && (c.Name != s.Label || c.Kind == ID || c.Key):
+		return errors.New("noneOf and pending apply only to a label that is neither an item nor a key; " +
+			"a cancelled column may also set noneOf")
 	case c.NoneOf != nil && c.OneOf == nil:
-		return errors.New("noneOf requires oneOf, which lists the values that make the label true")
+		return errors.New("noneOf requires oneOf, which lists the values that make the column true")
 	}
 	earlier := c.OneOf
 	for _, list := range [][]string{c.NoneOf, c.Pending} {

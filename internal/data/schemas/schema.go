@@ -140,10 +140,11 @@ type Column struct {
 	// OneOf makes a boolean column true if its cell is one of these values, and false for any other.
 	OneOf []string `json:"oneOf,omitempty"`
 	// NoneOf lists the values that make a label with OneOf false. Any value that neither lists is then
-	// pending: its outcome is not known yet.
+	// pending: its outcome is not known yet. In a cancelled column, it lists the statuses that count
+	// although they seem to undo a sale.
 	NoneOf []string `json:"noneOf,omitempty"`
 	// Pending lists the values of a label that mean that the outcome is not known yet. Neither it nor
-	// NoneOf is part of a job's schema.
+	// the label's NoneOf is part of a job's schema.
 	Pending []string `json:"pending,omitempty"`
 	// Filled makes a boolean column true if its cell has a value, and false if it is empty.
 	Filled bool `json:"filled,omitempty"`

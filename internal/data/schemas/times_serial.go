@@ -20,6 +20,9 @@ const (
 
 func isSerialDate(x float64) bool { return x >= minSerialDate && x < maxSerialDate }
 
+// IsRecentSerialDate reports whether a number is the serial date of a day from 2000 to 2099.
+func IsRecentSerialDate(x float64) bool { return x >= 36_526 && x < 73_051 }
+
 // SerialDate converts a serial date, such as 46113.125 or 46113,125, to a time without a zone, such
 // as 2026-04-01 03:00:00. It returns any other text unchanged.
 func SerialDate(text string) (date string, ok bool) {

@@ -159,9 +159,16 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	add(label && s.LabelDelay != "", "final after "+s.LabelDelay)
 	add(label && s.Baskets, "recommended")
 	if own.Cancelled && own.OneOf != nil && counts != nil {
-		bought := slices.DeleteFunc(ByFrequency(counts),
-			func(status string) bool { return schemas.IsOneOf(own, status) })
-		add(len(bought) > 0, fmt.Sprintf("purchases: %.200s", schemas.QuotedList(bought)))
+		var counted, skipped []string
+		for _, status := range ByFrequency(counts) {
+			if schemas.IsOneOf(own, status) {
+				skipped = append(skipped, status)
+			} else {
+				counted = append(counted, status)
+			}
+		}
+		add(len(counted) > 0, fmt.Sprintf("counts: %.200s", schemas.QuotedList(counted)))
+		add(len(skipped) > 0, fmt.Sprintf("skips: %.200s", schemas.QuotedList(skipped)))
 	}
 	add(own.Event, fmt.Sprintf("purchases: %.200s", schemas.QuotedList(own.Purchase)))
 	add(own.Search, "its words stay on the node")

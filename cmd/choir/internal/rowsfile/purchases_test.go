@@ -56,6 +56,6 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 			files: sales("customer_id", "what", func(i int) string { return fmt.Sprint(i%31, "a@b.com") })},
 		"notes": {files: sales("customer_id", "sku", teas),
 			want: all("\nquantity +quantity", "note: [36] rows have no customer",
-				`\nstatus +cancelled .* purchases: "paid", "lost"\n`)},
+				`\nstatus +cancelled .* counts: "paid", "lost", skips: `)},
 	})
 }

@@ -88,6 +88,8 @@ func ColumnValues(c *schemas.Column) string {
 		return "units bought; a negative number cancels earlier units"
 	case c.Count:
 		return fmt.Sprintf("1 for each line; totals from %v to %v", c.Min, c.Max)
+	case c.Cancelled && c.NoneOf != nil:
+		return schemas.Derivation(c) + "; marks cancelled rows; counts " + schemas.QuotedList(c.NoneOf)
 	case c.Cancelled:
 		return strings.TrimPrefix(schemas.Derivation(c)+"; marks cancelled rows", "; ")
 	case c.Duration != "":

@@ -3,13 +3,16 @@ package coltype
 import (
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Keywords in the column names of a purchase log.
 const (
-	quantities = `quantity qty units menge anzahl quantité cantidad quantidade quantità 数量 销量 件`
+	quantities = `quantity qty units pcs pieces stück stk menge anzahl quantité cantidad quantidade quantità
+		数量 销量 件`
 	statuses   = `status state statut estado stato 状态`
-	cancelling = `cancelled canceled cancellation voided refunded storniert 取`
+	cancelling = `cancelled canceled cancellation cancel void voided refunded storniert storno
+		annulé annulée cancelado anulado annullato 取`
 	// aboutOrders lists the other words that such names may have. Chinese words that are not in the
 	// vocabulary are split into characters.
 	aboutOrders = `is on ordered sold purchase purchased sales financial fulfillment fulfilment
@@ -18,6 +21,17 @@ const (
 
 // Quantity reports whether a column's name says that it holds the number of units bought.
 func Quantity(name string) bool { return describesOrder(split(name), quantities) }
+
+// Demand reports whether a column's name says that it holds sales, in units or in money.
+func Demand(name string) bool {
+	return describesOrder(split(name), "sales sold demand count absatz ventes ventas vendas")
+}
+
+// PointOfSale reports whether a column's name says on which receipt or at which place a sale was made.
+func PointOfSale(name string) bool {
+	return anyIn(payments+" bill check bon beleg table seat register lane pos tisch kasse mesa 桌",
+		split(name))
+}
 
 // Price reports whether a column's name says that it holds a price, or a part of one.
 func Price(name string) bool {
@@ -29,6 +43,9 @@ func Description(name string) bool { return describesOrder(split(name), descript
 
 // Status reports whether a column's name says that it holds the status of an order or of its line.
 func Status(name string) bool { return describesOrder(split(name), statuses) }
+
+// MayBeRegion reports whether the name of a status column may also mean a part of a country.
+func MayBeRegion(name string) bool { return anyIn("state estado stato", split(name)) }
 
 // Cancellation reports whether a column's name says whether or when an order was cancelled.
 func Cancellation(name string) bool {
@@ -57,28 +74,29 @@ var orderStatuses = []struct{ cancelled, other string }{
 }
 
 // CancelledStatuses returns the usual statuses of a cancelled order, in each language in which one
-// of the values is such a status. A later file may have a status that the values lack.
+// of the values is a usual status. A later file may have a status that the values lack.
 func CancelledStatuses(values []string) (all []string) {
 	for _, language := range orderStatuses {
-		if anyValueIn(language.cancelled, values) {
+		usual := language.cancelled + " " + language.other
+		if slices.ContainsFunc(values, func(v string) bool { return in(usual, strings.ToLower(v)) }) {
 			all = append(all, strings.Fields(language.cancelled)...)
 		}
 	}
 	return all
 }
 
-// FutureCancellations is like CancelledStatuses for the values of orders that are not cancelled yet.
-func FutureCancellations(values []string) (all []string) {
+// UsualStatus reports whether a status consists of fixed words, so that it reveals nothing about
+// its row.
+func UsualStatus(value string) bool {
+	known := cancelling + ` refund return wc by the to at and in full fully not no auto order item
+		payment paid unpaid failed out of stock request customer buyer seller merchant shop store user
+		admin staff system vom von durch kunde kunden par le client por el cliente`
 	for _, language := range orderStatuses {
-		if anyValueIn(language.other, values) {
-			all = append(all, strings.Fields(language.cancelled)...)
-		}
+		known += " " + language.cancelled
 	}
-	return all
-}
-
-func anyValueIn(list string, values []string) bool {
-	return slices.ContainsFunc(values, func(v string) bool { return in(list, strings.ToLower(v)) })
+	words := strings.FieldsFunc(strings.ToLower(value),
+		func(r rune) bool { return unicode.IsSpace(r) || unicode.IsPunct(r) })
+	return !slices.ContainsFunc(words, func(word string) bool { return !in(known, word) })
 }
 
 // Means reports whether a value names a way to pay, to deliver or to get in touch.

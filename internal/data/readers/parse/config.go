@@ -71,8 +71,8 @@ type Config struct {
 	keepWaiting, keepPending bool
 	// streamBaskets is set by StreamBaskets.
 	streamBaskets bool
-	// storedTime is set by WithStoredTime.
-	storedTime float64
+	// stored is set by WithStoredTimes.
+	stored StoredTimes
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
 	// a batch, the column that identifies a row's owner may be absent from every event. In an event
 	// log, a row of a batch may lack its time, and is invalid without a visitor or an action.
@@ -169,9 +169,8 @@ func StreamBaskets(c Config) Config {
 	return c
 }
 
-// WithStoredTime returns options for a table that holds the given value in its time column. If that
-// is a count, so are the file's times. If it is a Unix time, they get its unit. 0 means no time.
-func WithStoredTime(c Config, stored float64) Config {
-	c.storedTime = stored
+// WithStoredTimes returns options for a table that has rows.
+func WithStoredTimes(c Config, stored StoredTimes) Config {
+	c.stored = stored
 	return c
 }

@@ -63,10 +63,32 @@ func (f *fieldParser) normalizeDerived(c *schemas.Column, k int, text string) (s
 	if schemas.IsEmptyCell(c, text) {
 		return "", nil
 	}
+	if c.Cancelled && c.OneOf != nil {
+		return text, f.checkStatus(c, k, text)
+	}
 	if c.Kind != schemas.Numeric || strings.Trim(joinGroups(text), "0123456789.,+-") != "" {
 		return text, nil
 	}
 	return f.numbers[k].plain(text)
+}
+
+// statusCell is a status in a cancelled column.
+type statusCell struct {
+	column int
+	text   string
+}
+
+// checkStatus calls schemas.CheckStatus, which is slow, once for each valid status. Predictions do
+// not use the column.
+func (f *fieldParser) checkStatus(c *schemas.Column, k int, text string) error {
+	if f.config.scoring != nil || f.statuses[statusCell{k, text}] {
+		return nil
+	}
+	err := schemas.CheckStatus(c, text)
+	if err == nil && len(f.statuses) < schemas.MaxCategories {
+		f.statuses[statusCell{k, strings.Clone(text)}] = true
+	}
+	return err
 }
 
 // findDurations tells the reader of a Parquet file or workbook which fields are durations.

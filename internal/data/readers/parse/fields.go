@@ -31,7 +31,8 @@ type fieldParser struct {
 	// openCounts holds two counts for each open category column: the number of values read, and how
 	// many of them are not listed as categories.
 	openCounts [][2]int
-	errorCells []ErrorCells // per column
+	errorCells []ErrorCells        // per column
+	statuses   map[statusCell]bool // those that checkStatus has accepted
 	times      timeParser
 	// `growth` collects the new values that the file adds to the schema. It normally comes from
 	// Config.Growth. If that is nil and the schema can grow, the parser creates its own Growth, but
@@ -63,8 +64,9 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	f.errorCells = make([]ErrorCells, len(s.Columns))
 	f.times.chooseZones(config, s, "")
 	f.times.order, f.times.given = config.Dates, config.Dates != ""
+	f.statuses = map[statusCell]bool{}
 	f.fileForm = form
-	f.times.numbers = newTimeNumbers(config.storedTime)
+	f.times.numbers = newTimeNumbers(config.stored)
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}

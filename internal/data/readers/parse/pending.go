@@ -29,7 +29,7 @@ func (f *fieldParser) isPending(c *schemas.Column, text string) bool {
 
 // isOwnWord reports whether the format options, and not NoneOf, say what a label's cell means.
 func (f *fieldParser) isOwnWord(c *schemas.Column, text string) bool {
-	if c.NoneOf == nil || text == "" || schemas.IsMissingWord(text) {
+	if c.NoneOf == nil || c.Cancelled || text == "" || schemas.IsMissingWord(text) {
 		return false
 	}
 	return f.yes != "" && !schemas.IsOneOf(c, text) ||

@@ -7,6 +7,15 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
+// StoredTimes describes the time column of a table.
+type StoredTimes struct {
+	// Typical is one of its values, or 0. If that is a count, so are a file's times. If it is a Unix
+	// time, they get its unit.
+	Typical float64
+	// MayBeSerial is true if the values may be serial dates that version 6 stored as seconds.
+	MayBeSerial bool
+}
+
 // timeNumbers holds what is known of the numbers in a file's time column.
 type timeNumbers struct {
 	// counts is true if the table holds counts, even though its schema may not say so.
@@ -16,12 +25,13 @@ type timeNumbers struct {
 	// The file's first serial date and its first count, as written.
 	serial, count string
 	rowIsSerial   bool // whether the current row's time is a serial date
+	mayBeSerial   bool // see StoredTimes
+	dated         bool // whether the file has a time that is more than a time of day
 }
 
-// newTimeNumbers takes a value of the table's time column, or 0.
-func newTimeNumbers(stored float64) timeNumbers {
-	n := timeNumbers{counts: schemas.IsCount(stored)}
-	if t, unit := schemas.TimeOf(stored); isPlausible(t) && unit.SinceEpoch() {
+func newTimeNumbers(stored StoredTimes) timeNumbers {
+	n := timeNumbers{counts: schemas.IsCount(stored.Typical), mayBeSerial: stored.MayBeSerial}
+	if t, unit := schemas.TimeOf(stored.Typical); isPlausible(t) && unit.SinceEpoch() {
 		n.unit = unit
 	}
 	return n
@@ -38,6 +48,9 @@ func (n *timeNumbers) date(c *schemas.Column, text string) string {
 // observe records a trimmed cell of time column c, and its value.
 func (n *timeNumbers) observe(c *schemas.Column, text string, x float64) {
 	n.rowIsSerial = n.date(c, text) != text
+	if n.mayBeSerial && text != "" && (!schemas.IsCount(x) || !strings.Contains(text, ":")) {
+		n.dated = true
+	}
 	switch {
 	case n.rowIsSerial && n.serial == "":
 		n.serial = strings.Clone(text)
@@ -58,13 +71,25 @@ func isDateInDigits(text string) bool {
 }
 
 // checkTimeNumbers rejects a file whose times may be a counter that passes through the range of
-// serial dates. Call it after the last row.
+// serial dates, or would join stored times that may have been misread. Call it after the last row.
 func (f *rowReader) checkTimeNumbers() error {
 	n := &f.fields.times.numbers
+	if n.dated {
+		return f.errStoredSerialDates()
+	}
 	if n.serial == "" || n.count == "" || f.fields.config.scoring != nil {
 		return nil
 	}
 	return fmt.Errorf("%s: column %s: %s is a spreadsheet's serial date, but %s is not; correct the "+
 		"cell, or set counter: true on the column if its numbers only order the rows", f.name,
 		schemas.TimeColumn(f.schema).Name, n.serial, n.count)
+}
+
+func (f *rowReader) errStoredSerialDates() error {
+	fix := "if they are dates, delete the table's imports and import the files again"
+	if !schemas.HasParts(f.schema) {
+		fix += "; if they only order the rows, set counter: true on the column with choir data schema FILE"
+	}
+	return fmt.Errorf("%s: column %s: the table's times look like a spreadsheet's serial dates, but are "+
+		"stored as times in 1970; %s", f.name, schemas.TimeColumn(f.schema).Name, fix)
 }

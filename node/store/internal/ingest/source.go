@@ -166,7 +166,7 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 	if err != nil {
 		return validate.Skipped{}, err
 	}
-	how = readers.WithStoredTime(how, im.sampleTimes().stored)
+	how = readers.WithStoredTimes(how, im.sampleTimes().stored)
 	how.Growth = g
 	if how.Room == nil {
 		how.Room = &readers.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}

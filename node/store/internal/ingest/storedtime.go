@@ -3,6 +3,7 @@ package ingest
 import (
 	"slices"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 )
@@ -11,9 +12,8 @@ import (
 // schema from before the key counter existed does not say so.
 type timeSample struct {
 	of sampledState
-	// stored is a typical value of the time column, or 0. It is a count only if the table's first
-	// and last blocks both hold counts.
-	stored float64
+	// stored.Typical is a count only if the table's first and last blocks both hold counts.
+	stored readers.StoredTimes
 	input  *schemas.Schema // see InputSchema
 }
 
@@ -46,12 +46,16 @@ func (im *Importer) sampleTimes() *timeSample {
 	st := sn.State()
 	s := &timeSample{of: sampledStateOf(st), input: st.Schema}
 	if n := len(st.Blocks); n > 0 {
-		s.stored = max(medianTime(sn, st.Blocks[0]), medianTime(sn, st.Blocks[n-1]))
+		low, first := typicalTimes(sn, st.Blocks[0])
+		_, last := typicalTimes(sn, st.Blocks[n-1])
+		s.stored.Typical = max(first, last)
+		s.stored.MayBeSerial = !schemas.HasCounter(st.Schema) && schemas.IsRecentSerialDate(low) &&
+			schemas.IsRecentSerialDate(s.stored.Typical)
 	}
 	switch {
-	case !schemas.IsCount(s.stored):
+	case !schemas.IsCount(s.stored.Typical):
 	case schemas.HasParts(st.Schema): // these are times of day
-		s.stored = 0
+		s.stored.Typical = 0
 	default:
 		s.input = schemas.WithCounter(st.Schema)
 	}
@@ -59,12 +63,12 @@ func (im *Importer) sampleTimes() *timeSample {
 	return s
 }
 
-// medianTime returns the median of a block's positive times, or 0 if it has none.
-func medianTime(sn *engine.Snapshot, b *engine.Block) float64 {
+// typicalTimes returns the first decile and the median of a block's positive times, or zeros.
+func typicalTimes(sn *engine.Snapshot, b *engine.Block) (low, median float64) {
 	times := slices.DeleteFunc(storedTimes(sn, b), func(x float64) bool { return x <= 0 })
 	if len(times) == 0 {
-		return 0
+		return 0, 0
 	}
 	slices.Sort(times)
-	return times[len(times)/2]
+	return times[len(times)/10], times[len(times)/2]
 }

@@ -1,0 +1,23 @@
+package schemas
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSaysCancelled(t *testing.T) {
+	for want, statuses := range map[bool]string{
+		true: "Cancelled by customer|CANCELED_BY_SELLER|OrderCancelled|void|Voided|Storno|Annulée|" +
+			"Pedido anulado|买家已取消|Cancelled, not refunded|Cancelled - payment failed|" +
+			"Cancelled at customer's request|Cancelled, pending refund|Returned to sender|wc-refunded",
+		false: "Shipped|not cancelled|NotCancelled|Uncancelled|not yet refunded|partially_refunded|" +
+			"PartiallyRefunded|non-refundable|Refund denied|Cancellation requested|teilweise erstattet|" +
+			"Teilstorno|nicht storniert|remboursé partiellement|部分退款|未取消|avoided|returning customer",
+	} {
+		for status := range strings.SplitSeq(statuses, "|") {
+			if SaysCancelled(status) != want {
+				t.Errorf("%s: want %v", status, want)
+			}
+		}
+	}
+}
