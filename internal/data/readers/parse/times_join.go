@@ -12,24 +12,6 @@ import (
 
 // This file applies Column.TimeOfDay to a line, before anything else reads the line's dates.
 
-// joinTime returns a date of column c with its time of day. `clock` is nil if the line lacks that
-// column, which is an error if the date needs it: the row would silently move to midnight.
-func (f *rowReader) joinTime(
-	line int, c *schemas.Column, date string, clock *string,
-) (string, error) {
-	switch {
-	case clock != nil && slices.Contains(f.fields.missing, strings.TrimSpace(*clock)):
-	case clock != nil:
-		return schemas.JoinTime(date, *clock), nil
-	case f.fields.config.scoring == nil && !strings.Contains(date, ":") &&
-		schemas.IsDay(strings.TrimSpace(date)):
-		err := fmt.Errorf("the date has no time of day, and column %s is missing; add that column, or "+
-			"write the time after the date", schemas.Quoted(c.TimeOfDay[0]))
-		return "", f.locator.badRow(f.name, line, []validate.CellError{{Column: c.Name, Err: err}})
-	}
-	return date, nil
-}
-
 // timeJoin locates the two fields of a column with TimeOfDay. clock is -1 if the file lacks it.
 type timeJoin struct {
 	column      *schemas.Column
@@ -44,16 +26,36 @@ func findTimeJoins(s *schemas.Schema, header []string) (joins []timeJoin) {
 		}
 		date := slices.IndexFunc(header,
 			func(name string) bool { return schemas.FieldIndex(s, name) == k })
+		clock := slices.IndexFunc(header,
+			func(name string) bool { return schemas.HoldsTimeOfDay(c, name) })
 		if date >= 0 {
-			joins = append(joins, timeJoin{c, date, clockIndex(c, header)})
+			joins = append(joins, timeJoin{c, date, clock})
 		}
 	}
 	return joins
 }
 
-// clockIndex returns the index of the name that holds the times of day of column c, or -1.
-func clockIndex(c *schemas.Column, names []string) int {
-	return slices.IndexFunc(names, func(name string) bool { return schemas.HoldsTimeOfDay(c, name) })
+// joinCells adds the times of day to their dates. cell and set access a line's fields by index.
+func (f *rowReader) joinCells(
+	line int, joins []timeJoin, cell func(i int) string, set func(i int, text string),
+) error {
+	for _, j := range joins {
+		date := cell(j.date)
+		switch {
+		case j.clock >= 0 && slices.Contains(f.fields.missing, strings.TrimSpace(cell(j.clock))):
+		case j.clock >= 0:
+			if joined := schemas.JoinTime(date, cell(j.clock)); joined != date {
+				set(j.date, joined)
+			}
+		// Without the column, the row would silently move to midnight.
+		case f.fields.config.scoring == nil && !strings.Contains(date, ":") &&
+			schemas.IsDay(strings.TrimSpace(date)):
+			err := fmt.Errorf("the date has no time of day, and column %s is missing; add that column, or "+
+				"write the time after the date", schemas.Quoted(j.column.TimeOfDay[0]))
+			return f.locator.badRow(f.name, line, []validate.CellError{{Column: j.column.Name, Err: err}})
+		}
+	}
+	return nil
 }
 
 // nextJoined is like Table.Next, but adds the times of day to their dates.
@@ -61,14 +63,10 @@ func (f *tableReader) nextJoined() (line int, texts []string, err error) {
 	if line, texts, err = f.table.Next(); err != nil {
 		return line, texts, err
 	}
-	for _, j := range f.joins {
-		var clock *string
-		if j.clock >= 0 {
-			clock = &texts[j.clock]
-		}
-		if texts[j.date], err = f.joinTime(line, j.column, texts[j.date], clock); err != nil {
-			return line, nil, err
-		}
+	err = f.joinCells(line, f.joins, func(i int) string { return texts[i] },
+		func(i int, text string) { texts[i] = text })
+	if err != nil {
+		return line, nil, err
 	}
 	return line, texts, nil
 }
@@ -82,24 +80,11 @@ func (f *LineReader) joinTimes(text []byte) ([]byte, error) {
 	if err != nil { // reported when the line is parsed
 		return text, nil
 	}
-	for _, name := range names {
-		k := f.column(name)
-		if k < 0 || len(f.schema.Columns[k].TimeOfDay) == 0 {
-			continue
-		}
-		c := &f.schema.Columns[k]
-		var clock *string
-		if at := clockIndex(c, names); at >= 0 {
-			clock = new(CellText(object[names[at]]))
-		}
-		date := CellText(object[name])
-		joined, err := f.joinTime(f.Line, c, date, clock)
-		if err != nil {
-			return nil, err
-		}
-		if joined != date {
-			object[name] = joined
-		}
+	err = f.joinCells(f.Line, findTimeJoins(f.schema, names),
+		func(i int) string { return CellText(object[names[i]]) },
+		func(i int, text string) { object[names[i]] = text })
+	if err != nil {
+		return nil, err
 	}
 	return json.Marshal(object)
 }
