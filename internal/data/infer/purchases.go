@@ -78,6 +78,8 @@ func (p *profile) asCancelled(rows int) bool {
 		if c.OneOf = p.cancelledStatuses(); c.OneOf == nil {
 			return false
 		}
+	case coltype.CancellationReason(p.name) && 2*(p.values-p.nullWords) < rows:
+		c.Filled = true
 	case !coltype.Cancellation(p.name):
 		return false
 	case p.values > p.nullWords && p.isBoolean():

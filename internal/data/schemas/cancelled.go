@@ -12,7 +12,7 @@ import (
 // cancelStems matches the start of a word that says that an order was cancelled or paid back.
 const cancelStems = `(?:cancel|refund|\bvoid|\breturn(?:ed|s)?\b|storn|erstatt|retour|annul|\banul|` +
 	`rembours|reembols|rimbors|devuelt|devolvid|отмен|` +
-	`取消|退款|退货|关闭|作废|キャンセル|返金|취소)`
+	`取消|退款|退货|关闭|作废|キャンセル|返品|返金|취소)`
 
 var (
 	cancelStem = regexp.MustCompile(cancelStems)

@@ -16,7 +16,7 @@ const (
 	// aboutOrders lists the other words that such names may have. Chinese words that are not in the
 	// vocabulary are split into characters.
 	aboutOrders = `is on ordered sold purchase purchased sales financial fulfillment fulfilment
-		delivery 购 买 销 售 总 数 消 是 否 已 当 前`
+		delivery post 购 买 销 售 总 数 消 是 否 已 当 前`
 )
 
 // Quantity reports whether a column's name says that it holds the number of units bought.
@@ -42,7 +42,10 @@ func Price(name string) bool {
 func Description(name string) bool { return describesOrder(split(name), descriptions) }
 
 // Status reports whether a column's name says that it holds the status of an order or of its line.
-func Status(name string) bool { return describesOrder(split(name), statuses) }
+func Status(name string) bool {
+	const japanese = "ステータス 注文ステータス 受注ステータス 状態 注文状態 注文状況"
+	return describesOrder(split(name), statuses) || in(japanese, name)
+}
 
 // MayBeRegion reports whether the name of a status column may also mean a part of a country.
 func MayBeRegion(name string) bool { return anyIn("state estado stato", split(name)) }
@@ -51,6 +54,14 @@ func MayBeRegion(name string) bool { return anyIn("state estado stato", split(na
 func Cancellation(name string) bool {
 	words := slices.DeleteFunc(split(name), func(w string) bool { return in(times, w) })
 	return describesOrder(words, cancelling)
+}
+
+// CancellationReason reports whether a column's name says why an order was cancelled.
+func CancellationReason(name string) bool {
+	words := split(name)
+	return slices.Contains(words, "reason") &&
+		describesOrder(slices.DeleteFunc(words, func(w string) bool { return w == "reason" }),
+			"cancel cancelled canceled cancellation void")
 }
 
 // describesOrder reports whether a name has one of the keywords, and mentions nothing but the order
@@ -71,6 +82,7 @@ var orderStatuses = []struct{ cancelled, other string }{
 	{"cancelado cancelada reembolsado", "pagado entregado enviado entregue"},
 	{"annullato rimborsato", "pagato consegnato spedito"},
 	{"已取消 交易关闭 已关闭 已退款 退款成功 已退货", "已付款 已发货 已完成 交易成功"},
+	{"キャンセル 返品 返金済み", "発送済み 支払済み 完了"},
 }
 
 // CancelledStatuses returns the usual statuses of a cancelled order, in each language in which one
