@@ -112,3 +112,32 @@ func TestImportsLeaveTheZoneOfATableWithRows(t *testing.T) {
 		t.Errorf("the table's zone is %s", zone)
 	}
 }
+
+func TestColumnFormatsSurviveRestartAndRestore(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := openTestStore(t, dir)
+	schema := &schemas.Schema{Name: "orders", Unit: "order", Label: "back", Columns: []schemas.Column{
+		{Name: "price", Kind: schemas.Numeric, Max: 1e4},
+		{Name: "weight", Kind: schemas.Numeric, Max: 1e4}, {Name: "back", Kind: schemas.Boolean}}}
+	must(t, s.SetSchema(schema))
+	add := func(s *Store, row string) {
+		_, err := s.Import(t.Context(), strings.NewReader("price;weight;back\n"+row+"\n"),
+			Source{Name: "day.csv", Part: Train, Exports: ExportsOrders})
+		must(t, err)
+	}
+	add(s, "69,52;0.828;1")
+	lock, unlock := nodetest.LockPair(t)
+	saved, restored := backup(t, s, lock), openTestStore(t, t.TempDir())
+	_, err := restored.Restore(t.Context(), bytes.NewReader(saved), unlock, 0, nil)
+	must(t, err)
+	must(t, s.Close())
+	for _, s := range []*Store{openTestStore(t, dir), restored} {
+		add(s, "12,79;1.828;0")
+		rows, err := s.RowsAs(s.Schema(), Train)
+		must(t, err)
+		if last := rows[len(rows)-1]; last[0] != 12.79 || last[1] != 1.828 {
+			t.Errorf("stored %v", last)
+		}
+	}
+}

@@ -33,6 +33,8 @@ type Dialect struct {
 	// are read in the time zone of the file's Arrow schema. Tables created with storage format 3 or
 	// earlier continue to read them in UTC.
 	ArrowZones bool `json:"arrow_zones,omitempty"`
+	// Columns holds the number formats that take precedence over Numbers in single columns.
+	Columns ColumnForms `json:"columns,omitzero"`
 
 	// Odd holds the format options of a recent file that was written differently from the table's
 	// earlier files.
@@ -52,6 +54,9 @@ func (d Dialect) String() string {
 		if f[1] != "" {
 			all = append(all, FlagText(f[0], f[1]))
 		}
+	}
+	if columns := d.Columns.String(); columns != "" {
+		all = append(all, "(columns: "+columns+")")
 	}
 	if d.Odd != (OddForms{}) {
 		all = append(all, "(except for one later file: "+d.Odd.String()+")")
@@ -121,6 +126,9 @@ func (d Dialect) changeNote(earlier Dialect) string {
 		default:
 			all = append(all, FlagText(f[0], f[1])+" instead of "+FlagText(old[0], old[1]))
 		}
+	}
+	if columns := d.Columns.String(); columns != earlier.Columns.String() {
+		all = append(all, columns)
 	}
 	if all == nil {
 		return ""

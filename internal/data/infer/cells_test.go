@@ -1,6 +1,7 @@
 package infer_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 )
 
 func TestErrorCellsAreMissingAndCounted(t *testing.T) {
@@ -83,5 +85,64 @@ func TestSpacesDoNotSplitAClass(t *testing.T) {
 	d := datatest.DraftFor(t, text, infer.DraftOptions{Label: "drink"})
 	if got := d.Schema.LabelColumn().Categories; len(got) != 3 {
 		t.Errorf("got %q", got)
+	}
+}
+
+func draftWith(text, label string, choices infer.Choices) (*infer.Draft, error) {
+	return infer.FromOneFile("", infer.File{Name: "f", Reader: strings.NewReader(text)},
+		infer.JointOptions{DraftOptions: infer.DraftOptions{Label: label}, Choices: choices})
+}
+
+func TestDraftRefusesPercentagesWithoutASign(t *testing.T) {
+	for plain, refused := range map[string]bool{"15": true, "0.15": false} {
+		text := datatest.MakeCSV("discount,bought", 200, func(i int, r *rand.Rand) []any {
+			if i == 77 {
+				return []any{plain, true}
+			}
+			return []any{fmt.Sprint(1+r.IntN(20), "%"), r.IntN(2) == 0}
+		})
+		_, err := infer.FromReader("", strings.NewReader(text), "f", readers.CSV{})
+		if errors.Is(err, validate.ErrRejected) != refused || err != nil && !refused {
+			t.Errorf("%s: %v", plain, err)
+		}
+	}
+}
+
+func TestErrorCellsAreNoOutcomeOfAFilledLabel(t *testing.T) {
+	for cells, want := range map[string]string{
+		"RF,,#N/A,#REF!": "read 50 error cells such as #REF! as missing",
+		"RF,#REF!":       "it is true in every row",
+	} {
+		values := strings.Split(cells, ",")
+		text := datatest.MakeCSV("price,refund", 200, func(i int, r *rand.Rand) []any {
+			return []any{r.Float64(), values[i%len(values)]}
+		})
+		d, err := draftWith(text, "refund", infer.Choices{Filled: true})
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(d.Skipped.Notes)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: %s", cells, got)
+		}
+	}
+}
+
+func TestBytesOfAColumnThatIsLeftOutStopNoFile(t *testing.T) {
+	for _, c := range []struct {
+		column  string
+		ignore  []string
+		refused bool
+	}{{"note", []string{"note"}, false}, {"customer_name", nil, false}, {"note", nil, true}} {
+		text := datatest.MakeCSV(c.column+",price,bought", 200, func(i int, r *rand.Rand) []any {
+			return []any{[]string{"caf\xe9", "tea"}[i%2], r.Float64(), r.IntN(2) == 0}
+		})
+		d, err := draftWith(text, "bought", infer.Choices{Ignore: c.ignore})
+		if err == nil {
+			_, err = datatest.RowsOf(strings.NewReader(text), d.Schema, d.How)
+		}
+		if errors.Is(err, validate.ErrEncoding) != c.refused || err != nil && !c.refused {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }

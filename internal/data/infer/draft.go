@@ -138,6 +138,7 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 type drafter struct {
 	name        string
 	how         readers.CSV
+	decoding    parse.Decoding
 	options     DraftOptions
 	choices     Choices
 	anyTime     bool  // see JointOptions.AnyTime
@@ -173,7 +174,7 @@ type drafter struct {
 // read adds all rows of the file to the column profiles.
 func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 	parser := readers.NewParser(d.how)
-	parser.Decoding = &parse.Decoding{}
+	parser.Decoding = &d.decoding
 	defer func() { err = parser.Decoding.Explain(err) }()
 	switch f, r = f.Detect(r); f {
 	case readers.FormatCSV:
@@ -479,12 +480,8 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			return fields[at], columns[at].isEmpty(fields[at])
 		}, func(name string, v any) { fields[d.byName[name]] = parse.CellText(v) })
 		for i, text := range fields {
-			if columns[i].name == "" {
-				continue
-			}
-			if err := columns[i].observe(text); err != nil {
-				name, own := t.Place(line)
-				return line, nil, fmt.Errorf("%s:%d: column %s: %w", name, own, columns[i].name, err)
+			if columns[i].name != "" {
+				columns[i].observe(text)
 			}
 		}
 		return line, nil, nil

@@ -72,9 +72,7 @@ func (d *drafter) addCount(name string) error {
 	p.row = &row
 	for ; row < d.rows; row++ {
 		p.recorded.full = row >= d.logged
-		if err := p.observe("1"); err != nil {
-			return err
-		}
+		p.observe("1")
 	}
 	p.sample = slices.Repeat([]string{"1"}, len(d.columns[0].sample))
 	return nil

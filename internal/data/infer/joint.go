@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -143,6 +144,17 @@ func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraf
 }
 
 func (c *collection) draft() (*Draft, error) {
+	out, err := c.draftSchema()
+	if err != nil { // garbled cells may be the cause
+		return nil, cmp.Or(c.checkEncoding(nil), err)
+	}
+	if err := c.checkEncoding(out.Schema); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *collection) draftSchema() (*Draft, error) {
 	if c.described != nil {
 		defer func() { *c.described = c.summaries() }()
 	}

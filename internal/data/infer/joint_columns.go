@@ -139,9 +139,7 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 			d.sampleRow()
 			for k, s := range c.columns {
 				if next[k] != nil {
-					// This cannot fail, because the same value was accepted when its own file was
-					// profiled.
-					_ = s.all.observe(next[k]())
+					s.all.observe(next[k]())
 				}
 			}
 			d.finishRow()

@@ -81,37 +81,37 @@ func (d *drafter) member(name string, v any) error {
 	p := d.columns[at]
 	switch x := v.(type) {
 	case nil:
-		return nil
 	case string:
-		return p.observe(x)
+		p.observe(x)
 	case json.Number:
 		p.numbers = true
-		return p.observe(string(x))
+		p.observe(string(x))
 	case float64:
 		p.numbers, p.rounded = true, p.rounded || jsonvalue.IsInexactInteger(x)
-		return p.observe(strconv.FormatFloat(x, 'f', -1, 64))
+		p.observe(strconv.FormatFloat(x, 'f', -1, 64))
 	case bool:
 		p.booleans = true
-		return p.observe(strconv.FormatBool(x))
+		p.observe(strconv.FormatBool(x))
 	case []any:
-		return p.observeList(x)
+		p.observeList(x)
+	default:
+		p.unusable = "the column contains JSON objects"
 	}
-	p.unusable = "the column contains JSON objects"
 	return nil
 }
 
 // observeList adds a list of ids to the profile as a space-separated string, the format of
 // sequences in CSV.
-func (p *profile) observeList(list []any) error {
+func (p *profile) observeList(list []any) {
 	p.lists = true
 	texts := make([]string, len(list))
 	for i, v := range list {
 		x, ok := v.(float64)
 		if !ok {
 			p.unusable = "the column contains lists whose elements are not ids"
-			return nil
+			return
 		}
 		texts[i] = strconv.FormatFloat(x, 'f', -1, 64)
 	}
-	return p.observe(strings.Join(texts, " "))
+	p.observe(strings.Join(texts, " "))
 }

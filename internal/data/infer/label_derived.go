@@ -48,8 +48,13 @@ func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
 // isOneValueOrEmpty reports whether the column marks some rows, as with "Yes" or nothing.
 func (d *drafter) isOneValueOrEmpty(p *profile) bool {
 	words := p.nonNullWords()
-	return len(words) > 0 && p.values-p.nullWords < d.rows && p.personal == "" &&
+	return len(words) > 0 && p.hasEmptyCells(d.rows) && p.personal == "" &&
 		!slices.ContainsFunc(words, func(word string) bool { return !strings.EqualFold(word, words[0]) })
+}
+
+// hasEmptyCells reports whether a column with Filled would read any cell as empty.
+func (p *profile) hasEmptyCells(rows int) bool {
+	return p.values-p.nullWords+p.errorCells.Failures() < rows
 }
 
 // isShortClock reports whether values such as 02:48:40 are mostly too small to be times of day.
@@ -107,7 +112,8 @@ func (d *drafter) asCondition(p *profile, c schemas.Column) error {
 	c.Name, c.Kind, c.Pending = p.name, schemas.Boolean, d.choices.Pending
 	test := func(text string) float64 {
 		var x [1]float64
-		if schemas.FromText(&c, text, x[:]) != nil {
+		// The sample holds an error cell as an empty one.
+		if text == "" && !p.hasEmptyCells(d.rows) || schemas.FromText(&c, text, x[:]) != nil {
 			return math.NaN()
 		}
 		return x[0]
@@ -212,7 +218,7 @@ func (c *collection) derivesLabel(label *sharedColumn, positive string) bool {
 	}
 	words, empty := map[string]bool{}, false
 	for i, p := range label.in {
-		empty = empty || p.values-p.nullWords < c.files[i].rows
+		empty = empty || p.hasEmptyCells(c.files[i].rows)
 		// A file may write yes and no where the others have their own two words.
 		if positive != "" && p.isBoolean() && p.hasWord(positive) == "" {
 			continue

@@ -2,7 +2,6 @@ package infer
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -29,6 +28,7 @@ type profile struct {
 	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
 	errorCells   parse.ErrorCells
+	undecoded    undecodedCell
 	orders       dateOrders
 	durations    durationRange
 	candidates   []candidate // the column kinds that the values might have
@@ -158,26 +158,26 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 }
 
 // observe adds a value to the profile.
-func (p *profile) observe(text string) error {
+func (p *profile) observe(text string) {
 	text = strings.TrimSpace(text)
 	if text == "" || p.probe.IsMissing(text) {
-		return nil
+		return
 	}
 	if !utf8.ValidString(text) {
-		return fmt.Errorf("%s: %w", schemas.Quoted(text), validate.ErrEncoding)
+		text = p.undecoded.add(*p.line, text)
 	}
 	text = schemas.SingleSpaced(schemas.Composed(text))
 	if schemas.Lists(p.pending, text) {
 		p.pendingRows[strings.Clone(text)]++
-		return nil
+		return
 	}
 	if schemas.IsErrorCell(text) {
 		p.errorCells.Add(text)
-		return nil
+		return
 	}
 	if p.hidesRemarks && schemas.IsRemark(text) {
 		p.hasRemarks = true
-		return nil
+		return
 	}
 	p.cell = text
 	if p.recorded != nil {
@@ -203,7 +203,6 @@ func (p *profile) observe(text string) error {
 	if p.nonNumbers < maxNonNumbers && !p.fits(schemas.Numeric) {
 		p.countNonNumber(text)
 	}
-	return nil
 }
 
 // countNonNumber increments p.nonNumbers if the value is not a number. It is called only for
@@ -282,7 +281,9 @@ func (p *profile) try(t *candidate, text string) {
 		t.rejected = hasLeadingZero(text) && p.kind != schemas.Numeric
 		p.bare = p.bare && parse.IsPlainNumber(text)
 		p.number(into[0])
-		if !schemas.IsPercentage(text) {
+		if schemas.IsPercentage(text) {
+			p.checks.Percentage(into[0])
+		} else {
 			p.checks.Amount(*p.line, text)
 		}
 		p.checks.Number(*p.line, into[0])

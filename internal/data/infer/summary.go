@@ -10,6 +10,7 @@ type Summary struct {
 	Counts   map[string]int // the rows with each value; nil if there are too many values
 	Pending  map[string]int // the rows with each value of --pending, which Counts omits
 	Empty    int            // rows without a value
+	Failures int            // how many of these have an error cell other than #N/A
 	// Score is the fraction of the label's variation that the column explains alone, or NaN.
 	Score                   float64
 	Dates, Unique, Personal bool
@@ -34,6 +35,11 @@ func (c *collection) summaries() (all []Summary) {
 		}
 		for _, e := range c.files {
 			s.Empty += e.rows
+		}
+		for _, p := range column.in {
+			if p != nil {
+				s.Failures += p.errorCells.Failures()
+			}
 		}
 		c.each(column, func(_ *nodeFile, p *profile) {
 			s.Empty -= p.values

@@ -22,6 +22,9 @@ func (d *drafter) leaveOutUnreadable(p *profile) bool {
 	case p.fits(schemas.Numeric) && !d.how.AsIs &&
 		slices.ContainsFunc(new(validate.Review).CheckColumn(p.name, &p.checks, false), mixed):
 		p.unusable = "the amounts are in several currencies"
+		if p.probe.HasPercentages() {
+			p.unusable = "only some of the percentages have a % sign"
+		}
 	default:
 		return false
 	}

@@ -17,13 +17,13 @@ func (d *drafter) validateFile(out *Draft) error {
 		found := validate.AppendDistinct(p.warnings, r.CheckColumn(p.name, &p.checks, d.how.AsIs))
 		k := schemas.ColumnIndex(out.Schema, p.name)
 		if k >= 0 {
-			out.Skipped.Notes = append(out.Skipped.Notes, p.errorCells.Notes(p.name)...)
+			out.Skipped.Notes = append(out.Skipped.Notes, p.errorCells.Notes(&out.Schema.Columns[k])...)
 		}
 		for _, one := range found {
 			one.Column = p.name
 			// The user allows invalid rows to be skipped. An import would skip the rows that have
 			// the wrong unit, so lower the warning's severity.
-			if one.Kind == validate.Units && d.how.SkipBad > 0 {
+			if one.Kind == validate.Units && d.how.SkipBad > 0 && !p.probe.HasPercentages() {
 				one.Level = validate.Possible
 			}
 			switch {

@@ -119,9 +119,10 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 		{earlier: western, column: "price", values: "… 5\x80", last: "5", remembers: "1252"},
 		{earlier: western, column: "city", values: "… Köln", last: "Köln"},
 		{earlier: western, column: "city", values: "Köln … M\xfcnchen", err: validate.ErrEncoding},
-		{earlier: chinese, column: "city", values: "\xc5\xae\xd7\xb0", last: "女装"},
-		{earlier: chinese, column: "city", values: "上海", last: "上海"},
-		{earlier: chinese, column: "city", values: "Café", last: "Café"},
+		{earlier: chinese, column: "city", values: "\xc9\xcf\xba\xa3", last: "上海"},
+		{earlier: chinese, column: "city", values: "\xc5\xae\xd7\xb0", err: validate.ErrEncoding},
+		{earlier: chinese, column: "city", values: "上海", err: validate.ErrEncoding},
+		{earlier: chinese, column: "city", values: "Café", err: validate.ErrEncoding},
 
 		{earlier: dialects.Dialect{Missing: "-"}, column: "price", values: "-", last: "NaN"},
 		{how: readers.CSV{Positive: "ja"}, column: "back", values: "ja nein", last: "0",

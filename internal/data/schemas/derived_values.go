@@ -34,6 +34,8 @@ func (c *Column) isCondition() bool { return c.OneOf != nil || c.Filled }
 // that means the same. Markers are ordinary values in categories, texts and string ids.
 func IsEmptyCell(c *Column, text string) bool {
 	switch {
+	case IsUnknown(c, text):
+		return false
 	case text == "", IsPending(c, text), c.Remarks && IsRemark(text), IsMissingError(c, text):
 		return true
 	case c.OneOf != nil:

@@ -87,7 +87,7 @@ func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, 
 // the value is reported to the callback and replaced, as in the model's ONNX export:
 //
 //   - An unknown category or id becomes missing, even in a required column.
-//   - A number is clamped to the column's range.
+//   - A number is clamped to the column's range, unless it seems to be a misread percentage.
 //   - An unknown id is removed from a sequence.
 //
 // The image input (see ImageInput) accepts strings that hold PNG or JPEG files, raw or in base64.
@@ -274,6 +274,11 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 	if !ok || e.instead == nil {
 		return err
 	}
+	if c.Kind == Numeric {
+		if err := c.checkScale(v.text(k), e.number); err != nil {
+			return err
+		}
+	}
 	clear(into)
 	copy(into[len(into)-len(e.instead):], e.instead)
 	unseen(c.Name, k, e.why, c.taken(e.instead))
@@ -290,7 +295,8 @@ type unseenError struct {
 	instead []float64
 	// newID is true if the value is a valid id that the column does not have yet, because it is
 	// unlisted or above Max.
-	newID bool
+	newID  bool
+	number float64 // the value, if it is a number outside the range
 }
 
 // ErrNewID is wrapped by errors about an id that is not in the schema yet.
@@ -301,7 +307,7 @@ func (e *unseenError) Is(target error) bool { return e.newID && target == ErrNew
 
 // outside returns the error for a number that is not in the column's range.
 func (c *Column) outside(x float64) error {
-	e := &unseenError{why: fmt.Sprintf("%v is outside [%v, %v]", x, c.Min, c.Max),
+	e := &unseenError{why: fmt.Sprintf("%v is outside [%v, %v]", x, c.Min, c.Max), number: x,
 		newID: c.Kind == ID && x > c.Max && IsID(x, 0)}
 	switch {
 	case c.Kind == Numeric:

@@ -1,6 +1,8 @@
 package schemas
 
 import (
+	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -39,6 +41,30 @@ func IsErrorCell(text string) bool {
 // value. Such a cell is an ordinary value in a key, and in a column that lists it.
 func IsMissingError(c *Column, text string) bool {
 	return IsErrorCell(text) && !c.Key && !slices.Contains(c.Categories, text) && !Declares(c, text)
+}
+
+// IsFailure reports whether a trimmed cell is the error value of a broken formula. That excludes
+// #N/A, with which a lookup says that it found nothing.
+func IsFailure(text string) bool {
+	return IsErrorCell(text) && text != "#N/A" && text != "#NV" && text != "#N/D"
+}
+
+// IsUnknown reports whether a trimmed cell is a failure in a column whose empty cells mean "no".
+// Such a cell is not empty, because it hides the answer.
+func IsUnknown(c *Column, text string) bool {
+	return (c.Filled || c.Cancelled) && IsFailure(text) && IsMissingError(c, text)
+}
+
+// unknown returns the value of a cell for which IsUnknown is true. A cancelled column has none,
+// because a missing value would count the line as a sale.
+func (c *Column) unknown(text string) (float64, error) {
+	switch {
+	case c.Cancelled:
+		return 0, fmt.Errorf("the error cell %s does not say whether the line is cancelled", text)
+	case c.Required:
+		return 0, fmt.Errorf("the error cell %s does not say whether the cell is filled", text)
+	}
+	return math.NaN(), nil
 }
 
 // NamesNobody reports whether a trimmed cell of an owner column has a marker such as NA instead of

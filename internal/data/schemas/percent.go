@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -33,12 +34,36 @@ func Scaled(c *Column, number, unit string) string {
 	return digits + "e" + strconv.Itoa(n-2)
 }
 
-// CheckPercentage returns an error if a column of fractions without Column.Percent has read a
-// percentage as x, which is then a hundred times too large.
-func CheckPercentage(c *Column, text string, x float64) error {
-	if c.Percent || c.Max > MaxFraction || x < c.Max {
-		return nil
+// MinImplausible returns the smallest plain number that is more likely a percentage without its
+// sign than a fraction, beside fractions up to `top`.
+func MinImplausible(top float64) float64 {
+	const overWhole = 1.5
+	if top < overWhole {
+		return max(overWhole, 2*top)
 	}
-	return fmt.Errorf("%s is a percentage, but the column lacks percent: true and expects values up "+
-		"to %v; write 10%% as 0.1", Quoted(text), c.Max)
+	return 10 * top
+}
+
+// checkScale is for a request's number x that lies outside the column's range. It returns an error
+// if x seems to be a hundred times too large, so that clamping it would give a wrong prediction.
+func (c *Column) checkScale(text string, x float64) error {
+	top := max(math.Abs(c.Min), math.Abs(c.Max))
+	switch marked := IsPercentage(text); {
+	case c.Percent && !marked && math.Abs(x) >= min(MinImplausible(top), 10*top):
+		return fmt.Errorf("%v without a %% sign is %v%%, far outside [%v, %v]; if it is a percentage, "+
+			"write %[1]v%%", x, RoundDigits(100*x), c.Min, c.Max)
+	case !c.Percent && marked && top <= MaxFraction && math.Abs(x) >= 2*top:
+		return UnscaledError(c, text)
+	}
+	return nil
+}
+
+// UnscaledError returns the error for a percentage that is too large for a column without
+// Column.Percent. The schema does not say whether such a column holds fractions or small
+// percentages, so the advice covers both.
+func UnscaledError(c *Column, text string) error {
+	number, _ := CutUnit(strings.TrimSpace(text))
+	return fmt.Errorf("%s is read as %s, but the model expects values up to %v; divide it by 100 "+
+		"only if the training data had fractions, and in any case omit the %% sign", Quoted(text), number,
+		c.Max)
 }

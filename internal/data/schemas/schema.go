@@ -718,6 +718,10 @@ func (c *Column) read(text string, into []float64) (err error) {
 		return errImage
 	}
 	text = Composed(strings.TrimSpace(text))
+	if IsUnknown(c, text) {
+		into[0], err = c.unknown(text)
+		return err
+	}
 	if IsMissingError(c, text) {
 		text = ""
 	}
@@ -762,11 +766,7 @@ func (c *Column) parse(text string) (float64, error) {
 		err := ParseNumber(text, &x)
 		if err != nil && c.Kind == Numeric {
 			number, unit := CutUnit(text)
-			if err = ParseNumber(Scaled(c, number, unit), &x); err == nil && unit == PercentSign {
-				if err := CheckPercentage(c, text, x); err != nil {
-					return 0, err
-				}
-			}
+			err = ParseNumber(Scaled(c, number, unit), &x)
 		}
 		switch {
 		case err != nil && c.Kind == ID:

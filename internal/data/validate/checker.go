@@ -53,6 +53,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 	case c.Kind != schemas.Numeric, c.Quantity, ch.events, math.IsNaN(x):
 	case c.Duration != "", c.Since != "": // durations are converted to the column's unit
 	case c.Percent && schemas.IsPercentage(text): // 50% is the plain number 0.5
+		ch.columns[k].Percentage(x)
 	case ch.asIs:
 		ch.columns[k].Amount(*ch.Line, text)
 	default:
@@ -71,6 +72,9 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 		ch.columns[k].Absent()
 	default:
 		ch.columns[k].dates = c.Since != ""
+		if c.Percent {
+			ch.columns[k].percentages.bound = max(math.Abs(c.Min), math.Abs(c.Max))
+		}
 		ch.columns[k].Number(*ch.Line, x)
 	}
 }

@@ -7,9 +7,10 @@ import (
 
 // Column collects statistics on the values of one column. The zero value is ready for use.
 type Column struct {
-	magnitudes histogram
-	units      units
-	ids        ids
+	magnitudes  histogram
+	units       units
+	ids         ids
+	percentages percentages
 
 	missing   int  // number of rows in which the value is missing
 	firstLine int  // first line on which the column's value is 0 or missing
@@ -59,7 +60,8 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	if c.dates {
 		c = &Column{}
 	}
-	warning := c.units.check(&c.magnitudes, past, &note)
+	warning := cmp.Or(c.units.check(&c.magnitudes, past, &note),
+		c.percentages.check(&c.magnitudes, past))
 	jump := past.checkJump(&c.magnitudes, r.Recent[name])
 	if jump != nil {
 		r.recordJump(name, jump, asIs, &note)

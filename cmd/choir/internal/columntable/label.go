@@ -63,6 +63,10 @@ func labelValues(
 	if cells.Counts == nil {
 		others[meaningOf(label, "1", "")] = rows - cells.Empty
 	}
+	if label.Filled {
+		values = append(values, Value{"(error cells)", cells.Failures, Pending})
+		cells.Empty -= cells.Failures
+	}
 	empty := emptyValue
 	if label.Remarks {
 		empty = "(empty or a remark)"

@@ -52,6 +52,10 @@ func separatorName(separator rune) string {
 // sniff infers the date, number and label formats from the first rows, before any row is parsed.
 func (f *tableReader) sniff() {
 	fields, t := &f.fields, f.table
+	own := make([]string, len(f.columns))
+	if t.typed == nil {
+		own = f.ownForms()
+	}
 	var first numberSample
 	t.LookAhead(func(row []string) {
 		for i, k := range f.columns {
@@ -62,7 +66,7 @@ func (f *tableReader) sniff() {
 			case kind == schemas.Time, f.schema.Columns[k].Since != "":
 				fields.times.learn(text)
 			case fields.config.Earlier == nil:
-			case kind == schemas.Numeric && t.typed == nil:
+			case kind == schemas.Numeric && t.typed == nil && own[i] == "":
 				first.addNumber(text)
 			case kind == schemas.Boolean && k == f.label:
 				fields.labels.peek(text)
@@ -75,8 +79,10 @@ func (f *tableReader) sniff() {
 	if t.typed != nil {
 		fields.decimals.unconfirmed = false
 		f.applyFormToTexts(t.typed)
+		own = t.ColumnForms()
+		f.recallFormsOfTexts(t.typed)
 	}
-	for i, form := range t.ColumnForms() {
+	for i, form := range own {
 		if k := f.columns[i]; k >= 0 {
 			fields.numbers[k].useOwnForm(form)
 		}
@@ -120,6 +126,7 @@ func (f *rowReader) finishDialect() error {
 	}
 	d := *config.Earlier
 	updateNumbers(&d, fields.decimals)
+	d.Columns = *cmp.Or(fields.decimals.columns, &d.Columns)
 	updateEncoding(&d, cmp.Or(charset.Name(config.Encoding), config.Decoding.legacy))
 	updateLabels(&d, fields)
 	d.Dates, d.Odd.Dates = updateForm(d.Dates, d.Odd.Dates, fields.times.order)

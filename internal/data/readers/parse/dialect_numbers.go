@@ -56,6 +56,10 @@ type numberStyle struct {
 	// yet shown which separator this file uses.
 	disputed bool
 	conflict error
+
+	// These fields are set by tableReader.ownForms.
+	columns *dialects.ColumnForms // the columns' own formats to save; nil if the file is not CSV
+	doubt   error                 // why a column's saved format cannot be trusted
 }
 
 // earlierNumbers returns the number format saved from earlier files with the given field separator,

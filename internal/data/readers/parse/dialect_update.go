@@ -153,6 +153,8 @@ func (f *fieldParser) checkAmbiguous() error {
 			what, usual, odd, flag), kind)
 	}
 	switch {
+	case s.doubt != nil:
+		return s.doubt
 	case d.Odd.Dates != "" && f.times.guessed && f.times.order == "":
 		return either(schemas.ErrDates, "dates", "dates", d.Dates, d.Odd.Dates)
 	case s.disputed && s.ambiguous:

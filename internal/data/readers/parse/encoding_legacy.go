@@ -32,8 +32,8 @@ func (d *Decoding) Explain(err error) error {
 	return fmt.Errorf("%w (the file was read as %s)", err, d.legacy)
 }
 
-// legacyReader converts text in a non-Unicode encoding to UTF-8. A file that is UTF-8 already
-// passes through unchanged, so that a flag or a saved encoding cannot garble it.
+// legacyReader converts text in a non-Unicode encoding to UTF-8. It chooses the decoder at the
+// first byte that is not ASCII.
 type legacyReader struct {
 	in       *bufio.Reader
 	name     string // the encoding
@@ -56,16 +56,9 @@ func (l *legacyReader) Read(b []byte) (int, error) {
 	case at > 0:
 		return l.in.Read(b[:at])
 	}
-	unicode, err := l.isUTF8()
-	switch {
-	case err != nil:
+	var err error
+	if l.rest, err = l.decoder(); err != nil {
 		return 0, err
-	case unicode:
-		l.decoding.legacy = ""
-		l.rest = l.in
-	default:
-		l.decoding.legacy = l.name
-		l.rest = transform.NewReader(l.in, strictDecoder{charset.Get(l.name).NewDecoder()})
 	}
 	return l.rest.Read(b)
 }
@@ -74,38 +67,30 @@ func (l *legacyReader) endsASCII(b byte) bool {
 	return b >= utf8.RuneSelf || b == '\x1b' && l.name == "iso-2022-jp"
 }
 
-// isUTF8 reports whether the upcoming text is UTF-8 rather than the named encoding.
-func (l *legacyReader) isUTF8() (bool, error) {
+// decoder returns the reader for the upcoming text. Text in a one-byte encoding is practically
+// never valid UTF-8, but a few words in another encoding can be, such as 女装 in GBK. Only the user
+// can decide that case. The user's encoding is used or refused, but never replaced.
+func (l *legacyReader) decoder() (io.Reader, error) {
+	encoding := charset.Get(l.name)
+	_, oneByte := encoding.(*charmap.Charmap)
 	// An error can be ignored here, because it is returned again when the text is read.
 	text, _ := l.in.Peek(BufferSize)
 	// A full buffer may end in the middle of a character.
 	for len(text) > BufferSize-utf8.UTFMax+1 && !utf8.Valid(text) {
 		text = text[:len(text)-1]
 	}
-	if !utf8.Valid(text) {
-		return false, nil
+	switch {
+	case text[0] < utf8.RuneSelf, !utf8.Valid(text), l.explicit && !oneByte:
+		l.decoding.legacy = l.name
+		return transform.NewReader(l.in, strictDecoder{encoding.NewDecoder()}), nil
+	case l.explicit:
+		l.decoding.legacy = ""
+		return nil, fmt.Errorf("the text is UTF-8, not %s; omit --encoding", l.name)
+	case !oneByte:
+		return nil, usererr.WithKind(fmt.Errorf("the text is valid UTF-8, but earlier files were %s; "+
+			"pass --encoding utf-8 or --encoding %[1]s", l.name), validate.ErrEncoding)
 	}
-	if _, oneByte := charset.Get(l.name).(*charmap.Charmap); oneByte {
-		return true, nil
-	}
-	// A few two-byte characters can be valid UTF-8 by chance, such as 女装 in GBK.
-	const maxByChance = 3
-	seen := map[rune]bool{}
-	western := false
-	for _, r := range string(text) {
-		if r >= utf8.RuneSelf {
-			seen[r] = true
-			western = western || r <= 0xff
-		}
-		if utf8.RuneLen(r) > 2 || len(seen) > maxByChance {
-			return true, nil
-		}
-	}
-	if western && l.explicit {
-		return false, usererr.WithKind(errors.New("the text is also valid as UTF-8, which needs no "+
-			"--encoding"), validate.ErrEncoding)
-	}
-	return western, nil
+	return l.in, nil
 }
 
 // strictDecoder turns bytes that are invalid in an encoding into invalid UTF-8 rather than U+FFFD,

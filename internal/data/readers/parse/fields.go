@@ -88,14 +88,19 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	if f.isMissing(text) || c.Remarks && schemas.IsRemark(text) {
 		text = ""
 	}
+	unknown := schemas.IsUnknown(c, text)
 	if schemas.IsMissingError(c, text) {
 		f.errorCells[k].Add(text)
-		if !c.Owner { // normalize must see that the row is a guest's
+		if !c.Owner && !unknown { // normalize must see that the row is a guest's
 			text = ""
 		}
 	}
 	if f.config.Texts != nil {
 		(*f.config.Texts)[k] = schemas.Composed(text)
+	}
+	if unknown {
+		f.lastEmpty = true
+		return schemas.FromText(c, text, into)
 	}
 	var err error
 	if c.Kind == schemas.Numeric && !f.pointsMayGroup && !f.decimals.disputed &&
@@ -227,6 +232,10 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 	case schemas.NamesNobody(c, text) && !(c.Required && f.config.Unlabelled):
 		f.lastGuest = true
 		return "", nil
+	case c.Percent && f.config.scoring != nil && schemas.IsPercentage(text):
+		// The rules for requests treat a number that is out of range differently if it has the sign.
+		number, err := f.numbers[k].amount(&schemas.Column{}, text)
+		return number + schemas.PercentSign, err
 	case c.Kind == schemas.Numeric && !IsPlainNumber(text):
 		return f.numbers[k].amount(c, text)
 	case c.Kind == schemas.Numeric, c.Kind == schemas.ID && !schemas.Named(c):

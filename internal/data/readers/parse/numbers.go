@@ -13,7 +13,7 @@ import (
 // numberParser reads the numbers of one column of a file.
 type numberParser struct {
 	form string // the number format, such as dialects.NumbersComma; empty if unknown
-	own  bool   // true if the column's format differs from the file's
+	own  bool   // true if the column has a format of its own
 	seen int    // count of numbers with a decimal separator
 	// threeDigits counts the numbers whose decimal separator could also be a thousands separator,
 	// as in 1.249.
@@ -185,7 +185,7 @@ func joinGroups(text string) string {
 // thousandsWarning returns a warning if every decimal separator in the column could be a thousands
 // separator, or "" otherwise. Call it after the last row.
 func (n *numberParser) thousandsWarning() string {
-	if n.threeDigits == 0 || n.threeDigits < n.seen {
+	if n.own || n.threeDigits == 0 || n.threeDigits < n.seen {
 		return ""
 	}
 	return fmt.Sprintf("all %d numbers with a decimal separator have exactly three digits after it, "+

@@ -13,23 +13,16 @@ import (
 //
 // All fields count, so that a draft and an import decide alike, whichever columns they read.
 func (t *Table) ColumnForms() []string {
-	samples := make([]numberSample, len(t.Header))
-	t.LookAhead(func(row []string) {
-		for i := range samples {
-			samples[i].addNumber(strings.TrimSpace(row[i]))
-		}
-	})
-	forms := make([]string, len(samples))
-	for i := range samples {
-		forms[i] = samples[i].form()
+	forms := make([]string, len(t.Header))
+	for i, sample := range t.sampleNumbers() {
+		forms[i] = sample.form()
 	}
-	hasPoint := func(form string) bool { return form != "" && !dialects.HasDecimalComma(form) }
-	if !slices.ContainsFunc(forms, dialects.HasDecimalComma) || !slices.ContainsFunc(forms, hasPoint) {
+	if !isMixed(forms) {
 		clear(forms)
 	}
 	for i := 0; t.typed != nil && i < len(forms); i++ {
 		// The point of a typed number says nothing about the column's text cells.
-		if hasPoint(forms[i]) {
+		if hasDecimalPoint(forms[i]) {
 			forms[i] = ""
 		} else if forms[i] != "" {
 			t.typed.commaIn = append(t.typed.commaIn, i)
@@ -38,15 +31,44 @@ func (t *Table) ColumnForms() []string {
 	return forms
 }
 
-// useOwnForm makes the parser keep a format from Table.ColumnForms, unless the file's format has
-// the same decimal separator.
+// sampleNumbers returns the evidence of the first rows for each field.
+func (t *Table) sampleNumbers() []numberSample {
+	samples := make([]numberSample, len(t.Header))
+	t.LookAhead(func(row []string) {
+		for i := range samples {
+			samples[i].addNumber(strings.TrimSpace(row[i]))
+		}
+	})
+	return samples
+}
+
+func hasDecimalPoint(form string) bool { return form != "" && !dialects.HasDecimalComma(form) }
+
+func isMixed(forms []string) bool {
+	return slices.ContainsFunc(forms, dialects.HasDecimalComma) &&
+		slices.ContainsFunc(forms, hasDecimalPoint)
+}
+
+func sameDecimals(a, b string) bool {
+	return dialects.HasDecimalComma(a) == dialects.HasDecimalComma(b)
+}
+
+func isGrouped(form string) bool {
+	return form == dialects.NumbersGroupedByComma || form == dialects.NumbersGroupedByPoint
+}
+
+// useOwnForm makes the parser keep a column's own format, unless that is "". It keeps the file's
+// format instead if that only adds a thousands separator.
 func (n *numberParser) useOwnForm(form string) {
-	if form == "" || dialects.HasDecimalComma(form) == dialects.HasDecimalComma(n.form) {
+	if form == "" {
 		return
 	}
-	n.form = form
 	n.own = true
-	if form == dialects.NumbersPoint {
+	switch {
+	case isGrouped(n.form) && sameDecimals(form, n.form):
+	case form == dialects.NumbersPoint:
 		n.form = "" // see setNumberForm
+	default:
+		n.form = form
 	}
 }

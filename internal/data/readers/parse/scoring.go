@@ -159,15 +159,13 @@ func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x fl
 		return nil
 	}
 	switch marked := schemas.IsPercentage(text); {
-	case marked && !sc.percent[k]:
-		err := schemas.CheckPercentage(c, text, x)
-		sc.percent[k] = err == nil
-		return err
+	case marked && !sc.percent[k] && c.Max <= schemas.MaxFraction && x >= c.Max:
+		return schemas.UnscaledError(c, text)
 	case marked:
+		sc.percent[k] = true
 	case sc.percent[k] && x > 0 && x <= 1:
-		return fmt.Errorf("%s has no %% sign, unlike earlier values in the column; use percentages "+
-			"throughout (write 0.1 as 10%%)",
-			schemas.Quoted(text))
+		return fmt.Errorf("%s has no %% sign, unlike earlier values in the column; write it as a "+
+			"percentage with the sign", schemas.Quoted(text))
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (f *rowReader) validateFile() (err error) {
 		all = append(all, validate.Warning{Kind: validate.Notation, Message: text})
 	}
 	for k, cells := range f.fields.errorCells {
-		f.skipped.Notes = append(f.skipped.Notes, cells.Notes(f.schema.Columns[k].Name)...)
+		f.skipped.Notes = append(f.skipped.Notes, cells.Notes(&f.schema.Columns[k])...)
 	}
 	if f.table != nil {
 		r.Totals = f.table.totals.Found()

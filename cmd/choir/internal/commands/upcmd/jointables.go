@@ -140,6 +140,7 @@ func (c *JoinCommand) importFile(ctx context.Context, m *member, flags rowsfile.
 func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""
+		d.Columns = dialects.ColumnForms{}
 	}
 	if c.Positive != "" {
 		d.Negative = ""

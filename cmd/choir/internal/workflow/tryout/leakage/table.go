@@ -159,7 +159,8 @@ func (t *table) parseLine(probes []*parse.Probe, texts []string) *row {
 			r.time = number
 		case c == t.label && schemas.IsPending(&c.Column, texts[k]) && !probes[k].IsMissing(texts[k]):
 			r.pending, r.unlisted = true, !schemas.Declares(&c.Column, texts[k])
-		case c == t.label && c.Remarks && !schemas.IsBlank(texts[k]) && schemas.IsRemark(texts[k]):
+		case c == t.label && c.Remarks && !schemas.IsBlank(texts[k]) && schemas.IsRemark(texts[k]),
+			c == t.label && schemas.IsUnknown(&c.Column, text):
 			r.pending, r.unlisted = true, true
 		case c == t.shop:
 			r.shop = strings.Clone(text)
