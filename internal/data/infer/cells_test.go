@@ -146,3 +146,18 @@ func TestBytesOfAColumnThatIsLeftOutStopNoFile(t *testing.T) {
 		}
 	}
 }
+
+func TestForecastRefusesErrorCellsThatMayHideCancellations(t *testing.T) {
+	text := datatest.MakeCSV("day,item,quantity,status", 600, func(i int, r *rand.Rand) []any {
+		day := time.Date(2026, 1, 1+i/6, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
+		status := []string{"Shipped", "Shipped", "Shipped", "Cancelled"}[r.IntN(4)]
+		if i == 77 {
+			status = "#REF!"
+		}
+		return []any{day, []string{"rye", "tart"}[i%2], 1 + r.IntN(20), status}
+	})
+	_, err := draftWith(text, "quantity", infer.Choices{History: []string{"item"}, Horizon: "7d"})
+	if !strings.Contains(fmt.Sprint(err), "whether the line is cancelled") {
+		t.Errorf("got %v", err)
+	}
+}

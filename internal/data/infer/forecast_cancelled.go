@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 )
 
@@ -29,6 +30,11 @@ func (f *forecast) setCancelled(d *Draft) error {
 				dialects.FlagText("ignore", one.name))
 		default:
 			s.Columns[k] = c
+		}
+		if n := one.all.errorCells.Failures(); n > f.files[0].how.SkipBad {
+			return usererr.WithHint(fmt.Errorf("column %s: in %s, an error cell hides whether the line is "+
+				"cancelled", one.name, format.Count(n, "row")),
+				fmt.Sprintf("correct the file, or skip those rows with --skip-bad %d", n))
 		}
 		s.Complete()
 		d.Schema = s

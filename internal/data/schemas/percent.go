@@ -63,7 +63,7 @@ func (c *Column) checkScale(text string, x float64) error {
 // percentages, so the advice covers both.
 func UnscaledError(c *Column, text string) error {
 	number, _ := CutUnit(strings.TrimSpace(text))
-	return fmt.Errorf("%s is read as %s, but the model expects values up to %v; divide it by 100 "+
-		"only if the training data had fractions, and in any case omit the %% sign", Quoted(text), number,
-		c.Max)
+	return fmt.Errorf("%s is a percentage and is read as %s, but the model expects values up to %v; "+
+		"omit the %% sign, and divide by 100 only if the training data had fractions", Quoted(text),
+		number, c.Max)
 }

@@ -31,7 +31,7 @@ type Checker struct {
 // confirmed that the file is correct.
 func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 	return Checker{Line: new(int), schema: s, review: cmp.Or(review, &Review{}), asIs: asIs,
-		columns: make([]Column, len(s.Columns)), row: 1, absentIn: make([]int, len(s.Columns)),
+		columns: newColumns(s), row: 1, absentIn: make([]int, len(s.Columns)),
 		events: schemas.IsEventLog(s), lines: schemas.HasLines(s)}
 }
 
@@ -72,9 +72,6 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 		ch.columns[k].Absent()
 	default:
 		ch.columns[k].dates = c.Since != ""
-		if c.Percent {
-			ch.columns[k].percentages.bound = max(math.Abs(c.Min), math.Abs(c.Max))
-		}
 		ch.columns[k].Number(*ch.Line, x)
 	}
 }

@@ -3,6 +3,8 @@ package validate
 import (
 	"cmp"
 	"math"
+
+	"choir.example/internal/data/schemas"
 )
 
 // Column collects statistics on the values of one column. The zero value is ready for use.
@@ -16,6 +18,17 @@ type Column struct {
 	firstLine int  // first line on which the column's value is 0 or missing
 	absent    bool // the column was absent from at least one row
 	dates     bool // the numbers are computed from dates, so their unit cannot be wrong
+}
+
+// newColumns returns a Column for each column of a schema. Call it before a file widens any range.
+func newColumns(s *schemas.Schema) []Column {
+	columns := make([]Column, len(s.Columns))
+	for k := range s.Columns {
+		if c := &s.Columns[k]; c.Percent {
+			columns[k].percentages.bound = max(math.Abs(c.Min), math.Abs(c.Max))
+		}
+	}
+	return columns
 }
 
 // Absent records a row that lacks the column. Call it instead of Number.
