@@ -68,8 +68,8 @@ func (l *legacyReader) endsASCII(b byte) bool {
 }
 
 // decoder returns the reader for the upcoming text. Text in a one-byte encoding is practically
-// never valid UTF-8, but a few words in another encoding can be, such as 女装 in GBK. Only the user
-// can decide that case. The user's encoding is used or refused, but never replaced.
+// never valid UTF-8, but a few words in another encoding can be, such as 女装 in GBK. Only the
+// user can decide that case. The user's encoding is used or refused, but never replaced.
 func (l *legacyReader) decoder() (io.Reader, error) {
 	encoding := charset.Get(l.name)
 	_, oneByte := encoding.(*charmap.Charmap)
