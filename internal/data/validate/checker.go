@@ -31,7 +31,7 @@ type Checker struct {
 // confirmed that the file is correct.
 func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 	return Checker{Line: new(int), schema: s, review: cmp.Or(review, &Review{}), asIs: asIs,
-		columns: make([]Column, len(s.Columns)), row: 1, absentIn: make([]int, len(s.Columns)),
+		columns: newColumns(s), row: 1, absentIn: make([]int, len(s.Columns)),
 		events: schemas.IsEventLog(s), lines: schemas.HasLines(s)}
 }
 
@@ -56,6 +56,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 	case c.Kind != schemas.Numeric, c.Quantity, ch.events, math.IsNaN(x):
 	case c.Duration != "", c.Since != "": // durations are converted to the column's unit
 	case c.Percent && schemas.IsPercentage(text): // 50% is the plain number 0.5
+		ch.columns[k].Percentage(x)
 	case ch.asIs:
 		ch.columns[k].Amount(*ch.Line, text)
 	default:
