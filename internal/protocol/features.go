@@ -245,4 +245,7 @@ const (
 	DeepImages Feature = V7
 	// CellRules adds the schema keys percent and foldIds.
 	CellRules Feature = V7
+	// Restarts lets a job update start a run with new statistics. A restart or a change of a job's
+	// table settings also invites the nodes that have declined the job.
+	Restarts Feature = V7
 )

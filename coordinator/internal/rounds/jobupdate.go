@@ -51,6 +51,11 @@ func (rs *Rounds) PrepareUpdate(
 		return err
 	}
 	cmd.Update, cmd.Terms, cmd.Reshapes = true, j.Revision(), was.reshapedBy(now)
+	cmd.Restarts = req.Restart
+	if req.Restart && (now.Schema == nil || now.Declared.Devices || now.Declared.Privacy.Protects()) {
+		return errors.New("a private job, a device job or a job without a schema cannot be restarted; " +
+			newJobHint)
+	}
 	changes, err := job.Changes(was.spec, now.spec)
 	if err != nil {
 		return err
@@ -71,7 +76,7 @@ func (rs *Rounds) PrepareUpdate(
 	mustRenew := ok && s.IsRecalled(served) && len(changes) > 0 ||
 		cmd.Reshapes && (len(b.GetStart()) == 0 || !b.Comparable)
 	cmd.Renews = now.Declared.Guarded() && now.Schema != nil &&
-		(j.MayRenew() || req.RenewStatistics || mustRenew)
+		(j.MayRenew() || req.RenewStatistics || req.Restart || mustRenew)
 	// The settings are unchanged, so reuse the stored specification. Another version of choir may
 	// have encoded the same settings differently.
 	if len(changes) == 0 && cmd.Renews == j.Renews {
@@ -226,7 +231,7 @@ func (rs *Rounds) updateBegins(s *state.State, j *state.Job) int64 {
 		return j.Wakes
 	// An operator has requested an immediate run, so the new settings apply now, regardless of the
 	// interval between runs.
-	case j.Wakes <= j.Ending.Time:
+	case j.Wakes <= j.Ending.Time, j.Update.Restarts && !j.HasFixedSchedule():
 		return now
 	case trial, j.Ending.Failed+j.Ending.Held > 0, j.Why().Is(reasons.OnHold),
 		s.HeldByRecall(j):
@@ -292,6 +297,10 @@ func (rs *Rounds) DescribeUpdate(
 	if out.Changes, err = job.Changes(specs[0], specs[1]); err != nil {
 		return nil, err
 	}
+	if j.Update.Restarts {
+		out.Changes = append(out.Changes, &choirv1.JobChange{Key: "restart",
+			How: "the job ends its current run, and collects new statistics"})
+	}
 	if j.Update.Renews && !j.MayRenew() {
 		how := "the job may collect its statistics again"
 		if !j.Declared().Privacy.Protects() {
@@ -327,5 +336,6 @@ func (rs *Rounds) PreviewUpdate(
 	out.Replaces = ok && (recalled || !b.GetComparable())
 	out.Anew = p.Schema != nil && (out.Replaces || len(b.GetStart()) == 0) &&
 		(recalled || j.Update.Reshapes || ok && j.PrefersFromScratch())
+	out.Anew = out.Anew || j.Update.Restarts
 	return err
 }

@@ -26,6 +26,8 @@ type Updated struct {
 	// NeedsPlan is true if the job's next run needs a non-empty run plan (review.Plan) because the
 	// job was updated.
 	NeedsPlan bool `json:",omitempty"`
+	// Restarts is true if the job's next run collects new statistics; see Update.Restarts.
+	Restarts bool `json:",omitempty"`
 	// Extended is true if proposed values have been added for the next run.
 	Extended bool `json:",omitempty"`
 	// CatchUp is set if a change of the schema has discarded the job's model.
@@ -133,6 +135,8 @@ func (j *Job) planUpdated(
 	switch {
 	case fromScratch && !j.MayRenew() && (j.LastClosed() != nil || spec.Start != nil):
 		return reasons.New(reasons.OnHold, reasons.New(reasons.NeedsStatistics, j.Name))
+	case j.Updated.Restarts && j.MayRenew():
+		p.FromScratch, p.Margin, p.Why = true, review.RenewMargin, "it was restarted"
 	case fromScratch && !p.FromScratch:
 		p.FromScratch, p.Why = true, "since its update it has no model to train on from"
 	case j.Updated.NeedsPlan && *p == review.Plan{}:

@@ -135,7 +135,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	if j.Shown() == JobResting {
 		_, reason := t.Result(j)
 		switch {
-		case j.hasFixedSchedule():
+		case j.HasFixedSchedule():
 			reason += "; a private, masked or approved job cannot run ahead of its schedule"
 		case rounds > 0 && j.Ending.Time > 0:
 			reason += "; omit --rounds to start its next run now"

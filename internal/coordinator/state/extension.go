@@ -29,12 +29,14 @@ func Extend(job string, e *choirv1.SchemaExtension, time int64, term uint64) *ch
 	}}}
 }
 
-// Revision returns a digest that changes with each job update and each schema extension.
+// Revision returns a digest that changes with each job update, restart, schema extension and change
+// of the table settings.
 func (j *Job) Revision() []byte {
-	if j.Extensions == 0 {
+	changes := j.Extensions + j.Restarts + j.TableChanges
+	if changes == 0 {
 		return j.Terms[:]
 	}
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(j.Terms[:], j.Extensions))
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(j.Terms[:], changes))
 	return sum[:]
 }
 

@@ -184,6 +184,10 @@ type Job struct {
 	// Update holds new settings that an operator has submitted and that have not taken effect yet.
 	// It is nil if there are none.
 	Update *Update `json:",omitempty"`
+	// Restarts counts the updates with Update.Restarts that have taken effect.
+	Restarts uint64 `json:",omitempty"`
+	// TableChanges counts the changes of TableSettings.
+	TableChanges uint64 `json:",omitempty"`
 	// Updated describes the last change to the job's settings. It is nil until such a change has
 	// taken effect.
 	Updated *Updated `json:",omitempty"`

@@ -37,6 +37,9 @@ type Update struct {
 	// Reshapes is true if the job's existing models and statistics cannot be used with the new
 	// settings.
 	Reshapes bool `json:",omitempty"`
+	// Restarts is true if the first run with the new settings collects new statistics and trains from
+	// scratch. The settings may then equal the current ones.
+	Restarts bool `json:",omitempty"`
 	// Beyond is true if an officer's approval of the old job terms does not cover the new ones.
 	Beyond bool `json:",omitempty"`
 	// Narrows is true if the new job terms forbid something that the old ones allow.
@@ -45,7 +48,7 @@ type Update struct {
 	// settings.
 	Approved bool `json:",omitempty"`
 	// Interrupts is true if the new settings take effect without waiting for the current run to
-	// finish. This is set if they strengthen secure aggregation. It is also set if an operator
+	// finish. This is set if they strengthen secure aggregation or restart the job, and if an operator
 	// continues a job that stopped in the middle of a run.
 	Interrupts bool `json:",omitempty"`
 	// NeedsRegrouping is true if the new settings switch the job to secure aggregation, and an
@@ -58,11 +61,11 @@ type Update struct {
 }
 
 // UpdateOf returns the job update that a SubmitJob command requests. It sets only the fields
-// `Spec`, `Renews`, `Shareable`, `Reshapes` and `Backtest`. The others depend on the job's state.
+// that do not depend on the job's state.
 func UpdateOf(c *choirv1.SubmitJob) *Update {
 	// The error is ignored because a valid specification can always be encoded.
 	spec, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
-	return &Update{Spec: spec, Renews: c.Renews, Reshapes: c.Reshapes,
+	return &Update{Spec: spec, Renews: c.Renews, Reshapes: c.Reshapes, Restarts: c.Restarts,
 		Backtest: baseline.BacktestOf(c.Backtest), Shareable: c.Reads.GetShareable()}
 }
 
@@ -96,13 +99,13 @@ func (j *Job) Specs() []*choirv1.JobSpec {
 func (j *Job) HasSettings(c *choirv1.SubmitJob) bool {
 	own := j.MustSpec()
 	own.Rounds = c.Spec.Rounds
-	return c.Renews == j.Renews && proto.Equal(own, c.Spec) &&
+	return !c.Restarts && c.Renews == j.Renews && proto.Equal(own, c.Spec) &&
 		slices.Equal(j.Shareable, c.Reads.GetShareable())
 }
 
 // HasUpdate reports whether the job's pending update has the same settings as c.
 func (j *Job) HasUpdate(c *choirv1.SubmitJob) bool {
-	return j.Update != nil && c.Renews == j.Update.Renews &&
+	return j.Update != nil && c.Renews == j.Update.Renews && c.Restarts == j.Update.Restarts &&
 		proto.Equal(j.Update.MustSpec(), c.Spec) &&
 		slices.Equal(j.Update.Shareable, c.Reads.GetShareable())
 }
@@ -154,6 +157,9 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 			"%[1]s --without-update", j.Name, ErrState)
 	}
 	if len(c.TableSettings) > 0 {
+		if protocol.Restarts.In(t.Speaks()) && !bytes.Equal(j.TableSettings, c.TableSettings) {
+			j.TableChanges++
+		}
 		j.TableSettings = c.TableSettings
 	}
 	if sameUpdate {
@@ -185,7 +191,7 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 		return err
 	}
 	u.Terms, u.Beyond, u.Narrows = terms.Digest(), !was.Covers(terms), was.NarrowedBy(terms)
-	u.Interrupts = j.Update != nil && j.Update.Interrupts
+	u.Interrupts = u.Restarts || j.Update != nil && j.Update.Interrupts
 	if protocol.SwitchToMasking.In(t.Speaks()) && !was.Masks.Meets(terms.Masks) {
 		u.Interrupts = true
 		u.NeedsRegrouping = !j.Declared().Guarded() && !j.Declared().Devices &&
@@ -401,7 +407,11 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	if protocol.ValueProposals.In(t.Speaks()) && served.Version > 0 {
 		catchUp = j.nextCatchUp(spec, served, u.Reshapes && schemaDigest(was) != schemaDigest(spec))
 	}
+	if u.Restarts {
+		j.Restarts++
+	}
 	j.Updated = &Updated{Over: served.Version, CatchUp: catchUp,
+		Restarts:  u.Restarts || j.Updated != nil && j.Updated.Restarts,
 		NeedsPlan: j.UpdateNeedsPlan() || j.Updated != nil && j.Updated.NeedsPlan}
 	spec.Rounds = was.Rounds
 	if err := j.storeRounds(spec); err != nil {

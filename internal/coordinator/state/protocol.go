@@ -207,6 +207,7 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.SubmitJob.update":   protocol.JobUpdates,
 	"choir.v1.SubmitJob.reshapes": protocol.JobUpdates,
 	"choir.v1.SubmitJob.terms":    protocol.JobUpdates,
+	"choir.v1.SubmitJob.restarts": protocol.Restarts,
 
 	"choir.v1.ControlJob.plan":      protocol.RunPlans,
 	"choir.v1.RunPlan.train":        protocol.RunPlans,

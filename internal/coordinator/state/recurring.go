@@ -55,21 +55,21 @@ func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason
 // Protocol versions before 4 did not allow early runs. They never set Job.Ending, so runNow always
 // returns false for them. Replaying an old Raft log therefore still rejects such requests.
 func (s *State) runNow(j *Job) bool {
-	if j.Wakes == 0 || j.Ending.Time == 0 || j.hasFixedSchedule() || s.HeldByRecall(j) {
+	if j.Wakes == 0 || j.Ending.Time == 0 || j.HasFixedSchedule() || s.HeldByRecall(j) {
 		return false
 	}
 	j.Wakes = min(j.Wakes, j.Ending.Time)
 	return true
 }
 
-// hasFixedSchedule reports whether a job must not run before its next scheduled time. This applies
+// HasFixedSchedule reports whether a job must not run before its next scheduled time. This applies
 // to three kinds of jobs:
 //
 //   - A job that an officer has approved must keep to its approved terms.
 //   - A private job's budget was calculated for a fixed number of runs per period.
 //   - In a masked job, the sums of two runs in quick succession would differ only by the new rows
 //     of a few nodes. Subtracting the sums could expose those rows.
-func (j *Job) hasFixedSchedule() bool { return j.Approved != "" || j.Declared().Guarded() }
+func (j *Job) HasFixedSchedule() bool { return j.Approved != "" || j.Declared().Guarded() }
 
 // retrain starts the next run of an idle job.
 func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {

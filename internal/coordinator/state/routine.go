@@ -41,7 +41,7 @@ func (t *transition) setRoutine(j *Job, c *choirv1.ControlJob) error {
 		j.Routine.KeepReleases = r.KeepReleases
 		return nil
 	}
-	if r.At != "" && j.hasFixedSchedule() {
+	if r.At != "" && j.HasFixedSchedule() {
 		r.Earliest = j.Routine.Earliest
 	}
 	j.Routine = r
@@ -67,7 +67,7 @@ func (j *Job) scheduleAfter(spec *choirv1.JobSpec, ended int64) int64 {
 		r.Earliest = j.earliestAfter(ended, every)
 	}
 	rested := ended + 1
-	if j.hasFixedSchedule() { // no two runs in quick succession, even if the first was late
+	if j.HasFixedSchedule() { // no two runs in quick succession, even if the first was late
 		rested = ended + every/2
 	}
 	// Budgets are kept per UTC day. With a whole interval between the days of two runs, a window has
@@ -81,7 +81,7 @@ func (j *Job) scheduleAfter(spec *choirv1.JobSpec, ended int64) int64 {
 // earliestAfter returns routine.Earliest after a run that was not on the job's timetable. The
 // interval is shortened to reach the time of day, unless the job has a fixed schedule.
 func (j *Job) earliestAfter(ended, every int64) int64 {
-	if j.hasFixedSchedule() {
+	if j.HasFixedSchedule() {
 		return ended + every
 	}
 	return j.Routine.Starts.First(ended + max(every-timetable.Day, 1))

@@ -3,6 +3,7 @@ package schemas
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"choir.example/internal/config/setting"
 )
@@ -73,6 +74,13 @@ func ForFiles(s *Schema) *Schema {
 		}
 	}
 	return &out
+}
+
+// Ignores reports whether a schema lists any of the names under Ignore, regardless of case.
+func Ignores(s *Schema, names ...string) bool {
+	return slices.ContainsFunc(s.Ignore, func(ignored string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, ignored) })
+	})
 }
 
 // checkAliases returns an error if an alias is invalid or would make a file's column name

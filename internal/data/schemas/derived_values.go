@@ -76,7 +76,7 @@ func (c *Column) listsBooleans() bool { return Declares(c, "true") || Declares(c
 func (c *Column) parseDerived(text string) (float64, error) {
 	switch empty := IsEmptyCell(c, text); {
 	case c.Filled && !IsPending(c, text):
-		return oneIf(!empty && !isFalseOrZero(text)), nil
+		return oneIf(IsFilled(c, text)), nil
 	case empty:
 		return c.missing()
 	case slices.Contains(c.NoneOf, text):
@@ -102,6 +102,9 @@ func (c *Column) parseDerived(text string) (float64, error) {
 	return 0, fmt.Errorf("%s is neither a number of %s nor a duration such as 26:48:40, 3 days or "+
 		"P1DT2H, without months or years", Quoted(text), c.Duration)
 }
+
+// IsFilled reports whether a trimmed cell makes a column with Filled true.
+func IsFilled(c *Column, text string) bool { return !IsEmptyCell(c, text) && !isFalseOrZero(text) }
 
 func oneIf(condition bool) float64 {
 	if condition {

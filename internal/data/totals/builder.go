@@ -32,6 +32,18 @@ func NewBuilder(s *schemas.Schema, h *schemas.History, c Coverage) *Builder {
 	return b
 }
 
+// Follow makes the totals count cancelled lines if the job ignores the column that marks them,
+// because the job's other nodes count such lines too. Call it before Add.
+func (b *Builder) Follow(job *schemas.Schema) {
+	t := b.t
+	for _, c := range t.schema.Columns {
+		if c.Cancelled && schemas.Ignores(job, append([]string{c.Name}, c.Aliases...)...) {
+			place := extentOf(t.schema, c.Name).from
+			t.cancelled = slices.DeleteFunc(t.cancelled, func(at int) bool { return at == place })
+		}
+	}
+}
+
 // Of returns the totals of files that are imported at the given time. The lines have the schema s.
 func Of(s *schemas.Schema, now time.Time, files ...[]schemas.Row) *Table {
 	return OfShop(s, now, nil, files...)

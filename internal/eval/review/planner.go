@@ -36,9 +36,9 @@ const (
 	//     comparison is biased in its favour, because it uses the rows that decided when the trial
 	//     stopped training.
 	//   - widenMargin is for a trial that adds older rows. Its model may be slightly worse.
-	//   - renewMargin is for a trial with new column statistics. This margin is the most lenient,
+	//   - RenewMargin is for a trial with new column statistics. This margin is the most lenient,
 	//     because the new statistics will also fit future rows better.
-	shrinkMargin, widenMargin, renewMargin = 15, -5, -10
+	shrinkMargin, widenMargin, RenewMargin = 15, -5, -10
 	// A trial is normally repeated only after many new rows have arrived. maxRunsBetweenTrials is
 	// the number of scheduled runs after which it may be repeated regardless.
 	maxRunsBetweenTrials = 16
@@ -85,7 +85,7 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 
 // isStatisticsTrial reports whether a trial tests new column statistics rather than a different
 // range of rows.
-func (p Plan) isStatisticsTrial() bool { return p.Margin == renewMargin }
+func (p Plan) isStatisticsTrial() bool { return p.Margin == RenewMargin }
 
 // needsRetraining reports whether a scheduled run should train from scratch instead of continuing
 // from the served model. If every run continued the same model, it would overfit its oldest rows,
@@ -125,7 +125,7 @@ func (p Past) statisticsTrial(now int64) (Plan, bool) {
 	if column == "" {
 		what = "the rows"
 	}
-	return Plan{Train: p.Train, Validation: p.validationWindow(now), Margin: renewMargin,
+	return Plan{Train: p.Train, Validation: p.validationWindow(now), Margin: RenewMargin,
 		Why: "the statistics no longer fit " + what}, true
 }
 

@@ -222,7 +222,7 @@ func TestALostTrialOfOneKindDoesNotHoldBackTheOther(t *testing.T) {
 	}
 
 	w.past.Window = Tried{}
-	w.run(Plan{Trial: true, FromScratch: true, Margin: renewMargin}, w.review(0), false)
+	w.run(Plan{Trial: true, FromScratch: true, Margin: RenewMargin}, w.review(0), false)
 	if plan, ok := Next(w.past, 1, false); !ok || plan.Margin != shrinkMargin {
 		t.Errorf("after a lost renewal, a change gives %+v", plan)
 	}

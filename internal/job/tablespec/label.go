@@ -1,20 +1,67 @@
 package tablespec
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"choir.example/internal/data/schemas"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// StatusesOf returns the label's lists in encoded settings, or nil if there are no valid settings.
+// StatusesOf returns the part of encoded settings that defines the label, or nil if there are no
+// valid settings.
 func StatusesOf(encoded []byte) *choirv1.LabelStatuses {
 	s, err := Parse(encoded)
 	if err != nil || len(encoded) == 0 {
 		return nil
 	}
-	return &choirv1.LabelStatuses{NoneOf: s.NoneOf, Pending: s.Pending}
+	return &choirv1.LabelStatuses{NoneOf: s.NoneOf, Pending: s.Pending,
+		CancelledAliases: s.CancelledAliases}
+}
+
+// Label describes the outcome that a job learns.
+type Label struct {
+	Name                   string
+	OneOf, NoneOf, Pending []string
+	Filled                 bool
+	// Known is false if the job has no table settings, so that NoneOf and Pending are unknown.
+	Known bool
+	// Cancelled maps the names and aliases of the columns whose lines the job's totals skip to the
+	// columns' names.
+	Cancelled map[string]string
+}
+
+// LabelOf returns a job's label. The statuses are nil if they are unknown.
+func LabelOf(job *schemas.Schema, statuses *choirv1.LabelStatuses) *Label {
+	own := job.LabelColumn()
+	l := &Label{Name: job.Label, OneOf: own.OneOf, Filled: own.Filled, Known: statuses != nil,
+		NoneOf: statuses.GetNoneOf(), Pending: statuses.GetPending()}
+	if !schemas.HasTotals(job) {
+		return l
+	}
+	l.Cancelled = map[string]string{}
+	for _, c := range job.Columns {
+		if c.Cancelled {
+			l.Cancelled[c.Name] = c.Name
+		}
+	}
+	for alias, name := range statuses.GetCancelledAliases() {
+		if l.Cancelled[name] == name { // the settings may be those of a pending update
+			l.Cancelled[alias] = name
+		}
+	}
+	return l
+}
+
+// Conflict says how a table learns another outcome than the job. It returns "" if it learns the
+// same. The table may be nil.
+func (l *Label) Conflict(table *schemas.Schema) string {
+	if table == nil || table.Label != l.Name {
+		return ""
+	}
+	return cmp.Or(l.StatusConflict(table), l.cancellationConflict(table))
 }
 
 // The meanings of a status.
@@ -24,29 +71,21 @@ const (
 	pending = "pending"
 )
 
-// LabelConflict says how a table learns another outcome than a job. It returns "" if it learns
-// the same. The job's statuses are nil if they are unknown.
+// StatusConflict is the part of Conflict that makes the table's stored labels wrong for the job.
 //
 // Tables and jobs may list different statuses, because each shop has seen its own. A status that
 // the table treats as pending is no conflict either, because nothing is learnt from it.
-func LabelConflict(table, job *schemas.Schema, statuses *choirv1.LabelStatuses) string {
-	if table == nil || table.Label != job.Label {
-		return ""
-	}
-	if name := ignoredCancellation(table, job); name != "" {
-		return "the job skips the lines that column " + name + " marks as cancelled, but the table " +
-			"ignores that column"
-	}
+func (l *Label) StatusConflict(table *schemas.Schema) string {
 	own := table.LabelColumn()
-	want := &schemas.Column{OneOf: job.LabelColumn().OneOf, NoneOf: statuses.GetNoneOf(),
-		Pending: statuses.GetPending()}
-	if own.OneOf == nil || want.OneOf == nil {
+	want := &schemas.Column{OneOf: l.OneOf, NoneOf: l.NoneOf, Pending: l.Pending, Filled: l.Filled}
+	alike := own.OneOf != nil && want.OneOf != nil || own.Filled && want.Filled
+	if table.Label != l.Name || !alike {
 		return ""
 	}
-	for _, status := range slices.Concat(own.OneOf, own.NoneOf, want.OneOf) {
+	for _, status := range slices.Concat(own.OneOf, own.NoneOf, want.OneOf, want.Pending) {
 		here := meaning(own, status)
 		there := meaning(want, status)
-		known := statuses != nil || there == yes
+		known := l.Known || there == yes
 		if known && here != "" && here != pending && there != "" && here != there {
 			return fmt.Sprintf("the table counts %s as %s, but the job counts it as %s",
 				schemas.Quoted(status), here, there)
@@ -55,12 +94,13 @@ func LabelConflict(table, job *schemas.Schema, statuses *choirv1.LabelStatuses) 
 	return ""
 }
 
-// ignoredCancellation returns a column that the table's files have, and without which its totals
-// count cancelled lines that the job skips. It returns "" if there is none.
-func ignoredCancellation(table, job *schemas.Schema) string {
-	for _, c := range job.Columns {
-		if c.Cancelled && schemas.HasTotals(job) && slices.Contains(table.Ignore, c.Name) {
-			return c.Name
+// cancellationConflict finds a column that the table's files have, and without which its totals
+// count cancelled lines that the job skips. The opposite cannot happen; see totals.Builder.Follow.
+func (l *Label) cancellationConflict(table *schemas.Schema) string {
+	for _, name := range slices.Sorted(maps.Keys(l.Cancelled)) {
+		if schemas.Ignores(table, name) && schemas.ColumnIndex(table, l.Cancelled[name]) < 0 {
+			return "the job skips the lines that column " + name + " marks as cancelled, but the table " +
+				"ignores that column"
 		}
 	}
 	return ""
@@ -73,6 +113,10 @@ func meaning(label *schemas.Column, status string) string {
 		return yes
 	case schemas.Lists(label.Pending, status):
 		return pending
+	case label.OneOf != nil && schemas.IsEmptyCell(label, status):
+		return ""
+	case label.Filled && schemas.IsFilled(label, status):
+		return yes
 	case label.NoneOf == nil || schemas.Lists(label.NoneOf, status):
 		return no
 	}

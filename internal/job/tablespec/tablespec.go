@@ -32,6 +32,8 @@ type Settings struct {
 	Key       []string            `json:"key,omitempty"`
 	Shareable []string            `json:"shareable,omitempty"`
 	Aliases   map[string][]string `json:"aliases,omitempty"`
+	// CancelledAliases maps the aliases of the columns that mark cancelled lines to their names.
+	CancelledAliases map[string]string `json:"cancelledAliases,omitempty"`
 	// Merged is true once a merge or a proposal has added to the job's schema. Job updates then keep
 	// the values and ranges that the schema file lacks.
 	Merged bool `json:"merged,omitempty"`
@@ -45,7 +47,7 @@ func Of(table *schemas.Schema) Settings {
 		LogPredictions: table.LogPredictions, ReplaceGroups: table.ReplaceGroups,
 		FoldIDs: table.FoldIDs,
 		NoneOf:  table.LabelColumn().NoneOf, Pending: table.LabelColumn().Pending,
-		Aliases: map[string][]string{}}
+		Aliases: map[string][]string{}, CancelledAliases: map[string]string{}}
 	for _, c := range table.Columns {
 		if schemas.IsOnlyKey(&c) {
 			s.Omitted = append(s.Omitted, c)
@@ -59,6 +61,11 @@ func Of(table *schemas.Schema) Settings {
 		}
 		if len(c.Aliases) > 0 {
 			s.Aliases[c.Name] = c.Aliases
+		}
+		for _, alias := range c.Aliases {
+			if c.Cancelled && schemas.HasTotals(table) {
+				s.CancelledAliases[alias] = c.Name
+			}
 		}
 	}
 	return s

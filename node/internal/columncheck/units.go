@@ -28,6 +28,20 @@ func (w *Watch) OtherUnits(ctx context.Context, job string) string {
 	return w.describeUnits(j)
 }
 
+// FollowRestarts forgets a job's typical ranges if the job was restarted since they were computed.
+// They may stem from numbers that have been converted since. The node then contributes to the new
+// statistics, and compares its numbers with them as in a new job.
+func (w *Watch) FollowRestarts(job Job) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	tracked := len(w.jobs)
+	w.jobs = slices.DeleteFunc(w.jobs,
+		func(j *trackedJob) bool { return j.Job == job.Name && j.Restarts < job.Restarts })
+	if len(w.jobs) < tracked {
+		w.save(job.Name)
+	}
+}
+
 func (w *Watch) describeUnits(j *trackedJob) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,5 +68,15 @@ func (w *Watch) unitAlerts(j *trackedJob) []alerts.Alert {
 	return []alerts.Alert{a.WithFix("if the numbers are right, run ",
 		advice.Choir("data confirm --table TABLE", table),
 		". If they use another unit, such as cents, delete those imports with ",
-		advice.Choir("data delete IMPORT"), ", convert the numbers, and import them again")}
+		advice.Choir("data delete IMPORT"), ", convert the numbers, and import them again. ",
+		"After any node has converted its numbers, ask the operator to ", j.renewal())}
+}
+
+// renewal says how the operator replaces a job's statistics.
+func (j *trackedJob) renewal() advice.Text {
+	if j.Recurs && j.Waits {
+		return advice.New("run ", advice.Choir("job restart JOB", j.Job))
+	}
+	return advice.New("run ", advice.Choir("job stop JOB", j.Job),
+		", and to submit the job file with a new name and model: ", j.Model)
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -48,4 +49,37 @@ func TestAConfirmationCoversOnlyNumbersLikeTheStoredOnes(t *testing.T) {
 		add(70, 200_000)
 		expect("another unit", true)
 	})
+}
+
+// Coordinators learn whether a node declines, so they must not be able to test many ranges.
+func TestOnlyARestartLetsNewStatisticsStopANode(t *testing.T) {
+	dir := t.TempDir()
+	schema := nodetest.ParseSchema(t, basketsSchema)
+	schema.Grow = true
+	tables := storetest.Tables(t, dir)
+	csv, own := baskets(200, 100)
+	storetest.Import(t, fedtest.Must(tables.SetSchema("", schema)), store.Train, csv)
+	w := Open(dir, fedtest.Box(t, dir), tables, func() bool { return true },
+		slog.New(slog.DiscardHandler))
+	job := Job{Name: "daily", Model: "m", Schema: schema, Masked: true, Waits: true}
+	waits := func(factor float64) bool {
+		_, others := baskets(2000, factor)
+		w.FollowRestarts(job)
+		w.RecordSums(job.Name, schemas.Collect(schema, own))
+		w.Follow(t.Context(), job, statisticsOf(schema, slices.Concat(own, others)))
+		return w.OtherUnits(t.Context(), job.Name) != ""
+	}
+	for _, factor := range []float64{100, 10, 1, .1} {
+		if waits(factor) {
+			t.Errorf("statistics with factor %v stop the node", factor)
+		}
+	}
+	job.Restarts++
+	if !waits(1) {
+		t.Error("a restart hides another unit")
+	}
+	job.Restarts++
+	if waits(100) {
+		t.Error("the node still waits after a restart in its own unit")
+	}
 }

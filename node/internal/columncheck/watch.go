@@ -26,6 +26,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/job/tablespec"
 	"choir.example/internal/memo"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/sealedfile"
@@ -41,8 +42,10 @@ type Job struct {
 	Statuses        *choirv1.LabelStatuses // nil if unknown
 	Masked, Private bool
 	// Waits is true if the node declines the job while its units seem to differ.
-	Waits   bool
-	Baskets bool // whether the job trains a basket recommender
+	Waits    bool
+	Baskets  bool // whether the job trains a basket recommender
+	Recurs   bool
+	Restarts uint64 // how often the job was restarted
 }
 
 // Watch tracks the latest job of each model, and rechecks the job's table whenever the table
@@ -97,14 +100,16 @@ type trackedJob struct {
 	Plain      bool
 	Waits      bool     `json:",omitempty"`
 	Baskets    bool     `json:",omitempty"`
+	Recurs     bool     `json:",omitempty"`
+	Restarts   uint64   `json:",omitempty"`
 	Digest     [32]byte // digest of the schema and the statistics
 	Schema     json.RawMessage
 	Usual      map[string]typicalBounds `json:",omitempty"`
 	// OddSince maps each column whose values are unusually large or small to the day on which that
 	// was first detected.
 	OddSince map[string]uint32 `json:",omitempty"`
-	// Conflict is set if the job's label differed from the table's in the last task.
-	Conflict *labelConflict `json:",omitempty"`
+	// Label is the job's label, if that differed from the table's in the last task.
+	Label *tablespec.Label `json:",omitempty"`
 	// Ended is when the node learned that the job had ended. It is zero until then.
 	Ended time.Time `json:",omitzero"`
 
@@ -196,7 +201,7 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 	encoded := w.lastEncoded.Get(inputs, inputs.encode)
 	j := &trackedJob{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
 		Schema: encoded.schema, Digest: encoded.digest, schema: job.Schema, Baskets: job.Baskets,
-		Waits: job.Waits}
+		Waits: job.Waits, Recurs: job.Recurs, Restarts: job.Restarts}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := slices.IndexFunc(w.jobs, func(old *trackedJob) bool {
@@ -209,7 +214,7 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 	}
 	switch {
 	case at >= 0 && at == last && w.jobs[at].Plain == j.Plain && w.jobs[at].Waits == j.Waits &&
-		w.jobs[at].Ended.IsZero():
+		w.jobs[at].Recurs == j.Recurs && w.jobs[at].Ended.IsZero():
 		old := w.jobs[at]
 		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
 		return nil

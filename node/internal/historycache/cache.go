@@ -63,7 +63,7 @@ func (c *Cache) Lookup(table *store.Store, job *schemas.Schema) *Lookup {
 	h := job.History
 	k := key{table, fmt.Sprintf("%q %q %q %q", h.By, h.Number, h.Step, job.Label)}
 	if h.Totals {
-		k.entities += fmt.Sprintf(" %q %q", h.Horizon, h.Plans)
+		k.entities += fmt.Sprintf(" %q %q %q", h.Horizon, h.Plans, job.Ignore)
 	}
 	return &Lookup{history.NewRecipe(job), totals.NewRecipe(job), c, job, k, own}
 }

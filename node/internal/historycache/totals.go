@@ -39,7 +39,7 @@ func (l *Lookup) Totals() (Totals, error) {
 	defer f.mu.Unlock()
 	for f.err == nil || f.failed != f.table.Revision() {
 		next := f.table.Snapshot()
-		err := f.updateTotals(next, l.job.History)
+		err := f.updateTotals(next, l.job)
 		if err == nil {
 			f.hold(next)
 			next.Close() // only its revision and its erasures are needed from now on
@@ -56,17 +56,17 @@ func (l *Lookup) Totals() (Totals, error) {
 
 // updateTotals sums all lines again, unless the files are the same and only lines of unknown steps
 // have changed. A shop that posts today's lines one by one therefore costs one pass a day.
-func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error {
+func (f *follower) updateTotals(next *store.Snapshot, job *schemas.Schema) error {
 	s, now := f.summed, next.Now()
 	if s == nil || f.snapshot.Err() != nil || s.Schema() != next.Schema() {
-		return f.sum(next, h)
+		return f.sum(next, job)
 	}
 	if f.snapshot.Revision() == next.Revision() && now.Sub(s.checked).Abs() < time.Minute {
 		return nil
 	}
 	// A survey cannot forget a deleted file, or the lines that a new file has removed.
 	if !reflect.DeepEqual(s.files, next.FileDays()) {
-		return f.sum(next, h)
+		return f.sum(next, job)
 	}
 	digests, digest := map[store.BlockVersion]uint64{}, uint64(0)
 	for block := range next.Blocks() {
@@ -81,17 +81,17 @@ func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error 
 	}
 	same := s.With(s.survey.Coverage(now))
 	if same == nil || digest != s.digest {
-		return f.sum(next, h)
+		return f.sum(next, job)
 	}
 	s.Table, s.digests, s.checked = same, digests, now
 	return nil
 }
 
 // sum reads all lines twice: to find the known steps, and to add them up.
-func (f *follower) sum(sn *store.Snapshot, h *schemas.History) error {
+func (f *follower) sum(sn *store.Snapshot, job *schemas.Schema) error {
 	f.discard()
-	s := &summed{survey: totals.NewSurvey(sn.Schema(), h), files: sn.FileDays(), checked: sn.Now(),
-		digests: map[store.BlockVersion]uint64{}}
+	s := &summed{survey: totals.NewSurvey(sn.Schema(), job.History), files: sn.FileDays(),
+		checked: sn.Now(), digests: map[store.BlockVersion]uint64{}}
 	for _, file := range s.files {
 		s.survey.Cover(file.Spans, file.Time)
 	}
@@ -100,7 +100,8 @@ func (f *follower) sum(sn *store.Snapshot, h *schemas.History) error {
 			return err
 		}
 	}
-	b := totals.NewBuilder(sn.Schema(), h, s.survey.Coverage(s.checked))
+	b := totals.NewBuilder(sn.Schema(), job.History, s.survey.Coverage(s.checked))
+	b.Follow(job)
 	maxBytes := f.cache.share(f, s.checked) / 2 // a running round may still hold the previous totals
 	for block := range sn.Blocks() {
 		if err := sn.Read(block, &f.new); err != nil {

@@ -75,3 +75,49 @@ func TestTotalsFollowTheLines(t *testing.T) {
 	must(table.Delete(table.List()[1].ID))
 	want("deleting the later one", "[NaN NaN NaN 2 8]")
 }
+
+// A table gains a cancelled column, as in the upgrade of an existing forecast.
+func TestTotalsCountCancelledLinesWhileTheJobIgnoresTheirColumn(t *testing.T) {
+	lines := func(ignore []string, more ...schemas.Column) *schemas.Schema {
+		s := &schemas.Schema{Name: "lines", Unit: "line", Label: "n", Grow: true, Ignore: ignore,
+			History: &schemas.History{By: []string{"item"}, Horizon: "2d", Step: "1d", Totals: true},
+			Columns: append([]schemas.Column{{Name: "at", Kind: schemas.Time},
+				{Name: "item", Entity: true}, {Name: "n", Kind: schemas.Numeric, Max: 50}}, more...)}
+		s.Complete()
+		return s
+	}
+	const file = "at,item,n,status\n2024-01-01 18:00,tea,1,paid\n2024-01-01 19:00,tea,2,void\n" +
+		"2024-01-02 19:00,tea,4,paid\n"
+	old := lines([]string{"status"})
+	upgraded := lines(nil, schemas.Column{Name: "status", OneOf: []string{"void"}, Cancelled: true,
+		Aliases: []string{"state"}})
+	table := storetest.Tables(t, t.TempDir()).Main()
+	for _, s := range []*schemas.Schema{old, upgraded} {
+		if err := table.SetSchema(s); err != nil {
+			t.Fatal(err)
+		}
+		storetest.ImportAs(t, table, store.Source{}, file)
+	}
+	cache := new(Cache)
+	for name, c := range map[string]struct {
+		job  *schemas.Schema
+		want float64
+	}{
+		"ignores the column": {old, 3},
+		"ignores its alias":  {lines([]string{"state"}), 3},
+		"has the column":     {upgraded, 1},
+		"does not know it":   {lines(nil), 1},
+	} {
+		job := c.job.WithoutKeys()
+		if why := store.Misfit(table.Schema(), job); why != "" {
+			t.Errorf("a job that %s does not fit: %s", name, why)
+		}
+		sums, err := cache.Lookup(table, job).Totals()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := sums.Total(sums.Active(sums.End() - 1)[0], sums.End()-2); got != c.want {
+			t.Errorf("a job that %s: total %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -61,6 +61,15 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 	return next, nil
 }
 
+// withLabelOf returns a copy of own whose label has the offered true, false and pending values.
+func withLabelOf(own, offered *schemas.Schema) *schemas.Schema {
+	next := *own
+	next.Columns = slices.Clone(own.Columns)
+	label, want := next.LabelColumn(), offered.LabelColumn()
+	label.OneOf, label.NoneOf, label.Pending = want.OneOf, want.NoneOf, want.Pending
+	return &next
+}
+
 // withColumns returns a copy of own with the offered columns, key, group and aliases.
 func withColumns(own, offered *schemas.Schema) *schemas.Schema {
 	next := *own
@@ -80,8 +89,10 @@ func withColumns(own, offered *schemas.Schema) *schemas.Schema {
 		case c.Key || !schemas.IsOnlyKey(&c):
 			c.Required = c.Required && c.Owner // stored rows have no value
 			next.Columns = slices.Insert(next.Columns, at, c)
-			next.Ignore = slices.DeleteFunc(next.Ignore,
-				func(name string) bool { return strings.EqualFold(name, c.Name) })
+			for _, read := range append([]string{c.Name}, c.Aliases...) {
+				next.Ignore = slices.DeleteFunc(next.Ignore,
+					func(name string) bool { return strings.EqualFold(name, read) })
+			}
 			at++
 		}
 	}

@@ -72,10 +72,11 @@ func Changes(
 			continue // the node declines such a job, and its status gives the reason
 		}
 		var own *schemas.Schema
-		refused := false
+		refused, empty := false, false
 		if table, err := tables.For(job); err == nil {
 			// The declared schema omits values from rows, which must stay erasable.
 			own, refused = table.DeclaredSchema(), allows(table, job) != nil
+			empty = len(table.List()) == 0
 		} else if !errors.Is(err, store.ErrNoTable) {
 			continue // the node's status reports a damaged table
 		}
@@ -86,19 +87,39 @@ func Changes(
 			}
 		}
 		c := Change{Job: o.Job, Table: job.Name, New: own == nil}
-		statuses := tablespec.StatusesOf(o.TableSettings)
 		if c.New {
 			c.Schema, c.Changes = offered, describe(&schemas.Schema{}, offered)
-		} else if how := tablespec.LabelConflict(own, job, statuses); how != "" {
+			changes = append(changes, c)
+			continue
+		}
+		how := statusConflict(own, job, o)
+		if how != "" && empty && suitsAll(offered, offers) {
+			own = withLabelOf(own, offered)
+			c.Changes = []string{"label: use the job's values, because " + how}
+			how = ""
+		}
+		if how != "" {
 			c.Conflict = how
 		} else if c.Schema, err = extend(own, offered, job, refused); err != nil {
-			c.Conflict = err.Error()
-		} else if c.Changes = describe(own, c.Schema); c.Changes == nil {
+			c.Conflict, c.Changes = err.Error(), nil
+		} else if c.Changes = append(c.Changes, describe(own, c.Schema)...); c.Changes == nil {
 			continue
 		}
 		changes = append(changes, c)
 	}
 	return changes
+}
+
+func statusConflict(table, job *schemas.Schema, o *choirv1.TableOffer) string {
+	return tablespec.LabelOf(job, tablespec.StatusesOf(o.TableSettings)).StatusConflict(table)
+}
+
+// suitsAll reports whether a table's label suits all jobs on that table.
+func suitsAll(table *schemas.Schema, offers []*choirv1.TableOffer) bool {
+	return !slices.ContainsFunc(offers, func(o *choirv1.TableOffer) bool {
+		job, _, err := parse(o)
+		return err == nil && job.Name == table.Name && statusConflict(table, job, o) != ""
+	})
 }
 
 // parse returns the schemas of an offer's job and of its table.

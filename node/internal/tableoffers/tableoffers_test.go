@@ -56,6 +56,12 @@ func TestChanges(t *testing.T) {
 		"a further status": {own: status(`"a","b"`, `"c"`), offered: status(`"a"`, `"c"`)},
 		"a status with the other meaning": {own: status(`"a","b"`, `"c"`), offered: status(`"a"`, `"b"`),
 			conflict: `counts "b" as yes`},
+		"a pending status that is stored as no": {
+			own:      []string{`"required":true`, `"required":true,"oneOf":["a"]`},
+			offered:  []string{`"required":true`, `"required":true,"oneOf":["a"],"pending":["b"]`},
+			conflict: `counts "b" as no`},
+		"an ignored alias": {offered: column(`{"name":"z","kind":"boolean","aliases":["id"]}`),
+			want: "new column z"},
 
 		"strict table":  {own: strict, offered: append(strict, wider...), want: "adds c"},
 		"strict column": {own: strict, offered: append(strict, flag...), want: "new column z"},
@@ -123,5 +129,32 @@ func TestChanges(t *testing.T) {
 				t.Error("accepting declared a value from the rows")
 			}
 		})
+	}
+}
+
+func TestAnEmptyTableTakesTheLabelThatAllJobsAgreeOn(t *testing.T) {
+	label := func(lists string) *schemas.Schema {
+		return orders(t, `"required":true`, `"required":true,`+lists)
+	}
+	own := label(`"oneOf":["a","b"],"noneOf":["c"]`)
+	tables := storetest.Tables(t, t.TempDir())
+	if _, err := tables.SetSchema("", own); err != nil {
+		t.Fatal(err)
+	}
+	allows := func(*store.Store, *schemas.Schema) error { return nil }
+	offer := offerOf(label(`"oneOf":["a"],"noneOf":["b"],"pending":["c"]`))
+	changes := Changes([]*choirv1.TableOffer{offerOf(own), offer}, tables, allows)
+	if len(changes) != 1 || changes[0].Conflict == "" {
+		t.Errorf("two jobs that disagree: %+v", changes)
+	}
+	changes = Changes([]*choirv1.TableOffer{offer}, tables, allows)
+	if len(changes) != 1 || changes[0].Conflict != "" {
+		t.Fatalf("one job: %+v", changes)
+	}
+	if _, err := tables.SetSchema("", changes[0].Schema); err != nil {
+		t.Fatal(err)
+	}
+	if left := Changes([]*choirv1.TableOffer{offer}, tables, allows); len(left) > 0 {
+		t.Errorf("still waiting: %+v", left)
 	}
 }

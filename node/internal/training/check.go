@@ -57,7 +57,7 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 		}
 		return s, nil
 	}
-	w.watchLabel(s)
+	w.watchJob(s)
 	if err := w.checkData(s.spec, s.Schema); err != nil {
 		return s, err
 	}
@@ -176,7 +176,7 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 			table = all[0]
 		}
 	}
-	if how := tablespec.LabelConflict(table.Schema(), schema, job.statuses); how != "" {
+	if how := tablespec.LabelOf(schema, job.statuses).Conflict(table.Schema()); how != "" {
 		return w.ownerMustAct(job, "the label of job "+job.Name+" differs: "+how, reasons.LabelDiffers)
 	}
 	if how := store.Misfit(table.Schema(), schema); how != "" {
@@ -198,7 +198,8 @@ func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) er
 }
 
 // ownerMustAct returns the error for declining a job until the node's owner has acted on an alert.
-// If the rows are protected, the coordinators cannot tell it from any other schema mismatch.
+// If the rows are protected, it names no cause. The coordinators can still infer that the units
+// differ, because the node has accepted the same schema in the statistics round.
 func (w *Trainer) ownerMustAct(job *Spec, text string, public reasons.Code) error {
 	if job.Declared.Guarded() || w.ProtectsRows() {
 		return refusal.New(text, reasons.OtherSchema, redactedDifference)

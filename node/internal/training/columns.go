@@ -102,9 +102,10 @@ func (w *Trainer) waitsForOwner(job *Spec) bool {
 	return !job.IsPrivate() && !job.Declared.Devices && w.Host == nil
 }
 
-// watchLabel lets w.Columns alert the owner of a table whose label differs from the job's.
-func (w *Trainer) watchLabel(s *ParsedJob) {
+// watchJob tells w.Columns of a job's restarts and its label, before the node accepts a task.
+func (w *Trainer) watchJob(s *ParsedJob) {
 	if w.Columns != nil && s.Schema != nil {
+		w.Columns.FollowRestarts(w.watchedJob(s))
 		w.Columns.FollowLabel(w.watchedJob(s))
 	}
 }
@@ -112,5 +113,6 @@ func (w *Trainer) watchLabel(s *ParsedJob) {
 func (w *Trainer) watchedJob(s *ParsedJob) columncheck.Job {
 	return columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
 		Statuses: s.spec.statuses, Masked: s.Masks().On, Private: s.spec.IsPrivate(),
-		Baskets: s.Declared.Family.Baskets, Waits: w.waitsForOwner(s.spec)}
+		Baskets: s.Declared.Family.Baskets, Waits: w.waitsForOwner(s.spec),
+		Recurs: s.spec.EveryMs > 0, Restarts: s.spec.restarts}
 }

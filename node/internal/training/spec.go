@@ -21,6 +21,7 @@ func NewTask(t *choirv1.Task) Task {
 	s := readSpec(t.Job)
 	s.began, s.Declared = t.Began, s.Declared.Since(t.Began)
 	s.statuses = t.Statuses
+	s.restarts = t.Restarts
 	return Task{t, s}
 }
 
@@ -53,6 +54,7 @@ type Spec struct {
 	privacy   fedavg.Privacy         // the job's full privacy settings
 	malformed error                  // error from parsing the job's settings
 	statuses  *choirv1.LabelStatuses // nil if unknown
+	restarts  uint64                 // see Task.Restarts
 	guard     guard
 	backend   backend
 }

@@ -3744,7 +3744,9 @@ type Task struct {
 	// In evaluation rounds with a review, true if the update also has the sums for a Scorecard.
 	Scorecards bool `protobuf:"varint,87,opt,name=scorecards,proto3" json:"scorecards,omitempty"`
 	// Absent if the job has no table settings.
-	Statuses      *LabelStatuses `protobuf:"bytes,95,opt,name=statuses,proto3" json:"statuses,omitempty"`
+	Statuses *LabelStatuses `protobuf:"bytes,95,opt,name=statuses,proto3" json:"statuses,omitempty"`
+	// Number of times that the job was restarted. When it rises, a node forgets the job's statistics.
+	Restarts      uint64 `protobuf:"varint,96,opt,name=restarts,proto3" json:"restarts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3996,14 +3998,23 @@ func (x *Task) GetStatuses() *LabelStatuses {
 	return nil
 }
 
+func (x *Task) GetRestarts() uint64 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
 // LabelStatuses holds the lists of a job's label that the job's schema omits. A node declines the
 // task if its table reads a status differently.
 type LabelStatuses struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NoneOf        []string               `protobuf:"bytes,1,rep,name=none_of,json=noneOf,proto3" json:"none_of,omitempty"`
-	Pending       []string               `protobuf:"bytes,2,rep,name=pending,proto3" json:"pending,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	NoneOf  []string               `protobuf:"bytes,1,rep,name=none_of,json=noneOf,proto3" json:"none_of,omitempty"`
+	Pending []string               `protobuf:"bytes,2,rep,name=pending,proto3" json:"pending,omitempty"`
+	// Maps each alias of a column that marks cancelled lines to the column's name.
+	CancelledAliases map[string]string `protobuf:"bytes,3,rep,name=cancelled_aliases,json=cancelledAliases,proto3" json:"cancelled_aliases,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *LabelStatuses) Reset() {
@@ -4046,6 +4057,13 @@ func (x *LabelStatuses) GetNoneOf() []string {
 func (x *LabelStatuses) GetPending() []string {
 	if x != nil {
 		return x.Pending
+	}
+	return nil
+}
+
+func (x *LabelStatuses) GetCancelledAliases() map[string]string {
+	if x != nil {
+		return x.CancelledAliases
 	}
 	return nil
 }
@@ -10259,7 +10277,9 @@ type SubmitJobRequest struct {
 	// a job update can tell which keys were removed. In a job update, an empty list keeps the stored one.
 	Keys []string `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Confirms that the job's unmasked reports may expose nodes in earlier masked sums.
-	Unmask        bool `protobuf:"varint,401,opt,name=unmask,proto3" json:"unmask,omitempty"`
+	Unmask bool `protobuf:"varint,401,opt,name=unmask,proto3" json:"unmask,omitempty"`
+	// With update, ends the current run, and starts one from scratch with new statistics.
+	Restart       bool `protobuf:"varint,402,opt,name=restart,proto3" json:"restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10381,6 +10401,13 @@ func (x *SubmitJobRequest) GetKeys() []string {
 func (x *SubmitJobRequest) GetUnmask() bool {
 	if x != nil {
 		return x.Unmask
+	}
+	return false
+}
+
+func (x *SubmitJobRequest) GetRestart() bool {
+	if x != nil {
+		return x.Restart
 	}
 	return false
 }
@@ -14792,6 +14819,7 @@ type SubmitJob struct {
 	TableSettings []byte      `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"` // see SubmitJobRequest.table_settings
 	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`                                  // not with update
 	Keys          []string    `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`                                        // see SubmitJobRequest.keys
+	Restarts      bool        `protobuf:"varint,402,opt,name=restarts,proto3" json:"restarts,omitempty"`                               // see SubmitJobRequest.restart
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14922,6 +14950,13 @@ func (x *SubmitJob) GetKeys() []string {
 		return x.Keys
 	}
 	return nil
+}
+
+func (x *SubmitJob) GetRestarts() bool {
+	if x != nil {
+		return x.Restarts
+	}
+	return false
 }
 
 // JobRoutine holds the job keys that only coordinators use. They are not part of the job terms.
@@ -21577,7 +21612,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\x9f\b\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xbb\b\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -21620,10 +21655,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"scorecards\x18W \x01(\bR\n" +
 	"scorecards\x123\n" +
-	"\bstatuses\x18_ \x01(\v2\x17.choir.v1.LabelStatusesR\bstatuses\"B\n" +
+	"\bstatuses\x18_ \x01(\v2\x17.choir.v1.LabelStatusesR\bstatuses\x12\x1a\n" +
+	"\brestarts\x18` \x01(\x04R\brestarts\"\xe3\x01\n" +
 	"\rLabelStatuses\x12\x17\n" +
 	"\anone_of\x18\x01 \x03(\tR\x06noneOf\x12\x18\n" +
-	"\apending\x18\x02 \x03(\tR\apending\"\xc2\x01\n" +
+	"\apending\x18\x02 \x03(\tR\apending\x12Z\n" +
+	"\x11cancelled_aliases\x18\x03 \x03(\v2-.choir.v1.LabelStatuses.CancelledAliasesEntryR\x10cancelledAliases\x1aC\n" +
+	"\x15CancelledAliasesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc2\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -22133,7 +22173,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd4\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xef\x03\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -22149,7 +22189,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\adry_run\x18\xd2\x01 \x01(\bR\x06dryRun\x12/\n" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x17\n" +
-	"\x06unmask\x18\x91\x03 \x01(\bR\x06unmask\"\x86\x01\n" +
+	"\x06unmask\x18\x91\x03 \x01(\bR\x06unmask\x12\x19\n" +
+	"\arestart\x18\x92\x03 \x01(\bR\arestart\"\x86\x01\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -22555,7 +22596,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"(\n" +
 	"\rExpireDevices\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xdd\x03\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xfa\x03\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -22570,7 +22611,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12/\n" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
-	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\"^\n" +
+	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x1b\n" +
+	"\brestarts\x18\x92\x03 \x01(\bR\brestarts\"^\n" +
 	"\n" +
 	"JobRoutine\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\tR\x02at\x12#\n" +
@@ -23241,7 +23283,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 271)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 272)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -23511,12 +23553,13 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*ReleasePoint)(nil),              // 265: choir.v1.ReleasePoint
 	(*Concern)(nil),                   // 266: choir.v1.Concern
 	nil,                               // 267: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 268: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 269: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 270: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 271: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 272: choir.v1.OrderStatus.SkippedEntry
-	nil,                               // 273: choir.v1.SyncOrdersReply.RepeatedAsEntry
+	nil,                               // 268: choir.v1.LabelStatuses.CancelledAliasesEntry
+	nil,                               // 269: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 270: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 271: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 272: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 273: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 274: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	59,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -23567,381 +23610,382 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	243, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
 	243, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	54,  // 47: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
-	35,  // 48: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 49: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 50: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	55,  // 51: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	61,  // 52: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	60,  // 53: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	52,  // 54: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	63,  // 55: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	35,  // 56: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	66,  // 57: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	35,  // 58: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	67,  // 59: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	68,  // 60: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	33,  // 61: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	33,  // 62: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	47,  // 63: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	48,  // 64: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	76,  // 65: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	33,  // 66: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	74,  // 67: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	101, // 68: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	243, // 69: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	243, // 70: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	80,  // 71: choir.v1.Release.standing:type_name -> choir.v1.Standing
-	75,  // 72: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	75,  // 73: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	77,  // 74: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	82,  // 75: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	82,  // 76: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	78,  // 77: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	79,  // 78: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
-	82,  // 79: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	82,  // 80: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	41,  // 81: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	81,  // 82: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	77,  // 83: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	79,  // 84: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
-	84,  // 85: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	85,  // 86: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	86,  // 87: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 88: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	85,  // 89: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	86,  // 90: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	268, // 91: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	93,  // 92: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	269, // 93: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	98,  // 94: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	270, // 95: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	102, // 96: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	38,  // 97: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	100, // 98: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	99,  // 99: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	41,  // 100: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	100, // 101: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	41,  // 102: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	109, // 103: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	116, // 104: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	215, // 105: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	117, // 106: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	215, // 107: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	215, // 108: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	142, // 109: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	137, // 110: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	70,  // 111: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	73,  // 112: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	59,  // 113: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	59,  // 114: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	81,  // 115: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	181, // 116: choir.v1.SubmitJobRequest.routine:type_name -> choir.v1.JobRoutine
-	139, // 117: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	140, // 118: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	140, // 119: choir.v1.JobUpdate.immediate:type_name -> choir.v1.JobChange
-	145, // 120: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	163, // 121: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	76,  // 122: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	144, // 123: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	244, // 124: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	245, // 125: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	250, // 126: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	59,  // 127: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	59,  // 128: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	139, // 129: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	44,  // 130: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	88,  // 131: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	88,  // 132: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	80,  // 133: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	41,  // 134: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	143, // 135: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
-	88,  // 136: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
-	41,  // 137: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
-	80,  // 138: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
-	77,  // 139: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	37,  // 140: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 141: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	77,  // 142: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	146, // 143: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	87,  // 144: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 145: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	147, // 146: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	187, // 147: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	150, // 148: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	98,  // 149: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	35,  // 150: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	52,  // 151: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	35,  // 152: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 153: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	163, // 154: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	163, // 155: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	162, // 156: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	161, // 157: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	159, // 158: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	254, // 159: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	44,  // 160: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	84,  // 161: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	41,  // 162: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	40,  // 163: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	37,  // 164: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	38,  // 165: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	41,  // 166: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	41,  // 167: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	33,  // 168: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	173, // 169: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	175, // 170: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	176, // 171: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	177, // 172: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	180, // 173: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	184, // 174: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	191, // 175: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	193, // 176: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	194, // 177: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	195, // 178: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	197, // 179: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	198, // 180: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	199, // 181: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	213, // 182: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	200, // 183: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	201, // 184: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	205, // 185: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	206, // 186: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	207, // 187: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	208, // 188: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	210, // 189: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	214, // 190: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	216, // 191: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	218, // 192: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	225, // 193: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	219, // 194: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	220, // 195: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	172, // 196: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	221, // 197: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	222, // 198: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	223, // 199: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	224, // 200: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	22,  // 201: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	209, // 202: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	186, // 203: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	190, // 204: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	226, // 205: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	227, // 206: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	202, // 207: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	17,  // 208: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	178, // 209: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	179, // 210: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	217, // 211: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	185, // 212: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	169, // 213: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	171, // 214: choir.v1.Command.act:type_name -> choir.v1.Act
-	169, // 215: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	83,  // 216: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	170, // 217: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	174, // 218: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	34,  // 219: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	271, // 220: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	59,  // 221: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	183, // 222: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	242, // 223: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	182, // 224: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	81,  // 225: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	181, // 226: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
-	35,  // 227: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 228: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	186, // 229: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	35,  // 230: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	35,  // 231: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	188, // 232: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	187, // 233: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	35,  // 234: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	35,  // 235: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	192, // 236: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	35,  // 237: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	35,  // 238: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	35,  // 239: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	77,  // 240: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	196, // 241: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	189, // 242: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	245, // 243: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	35,  // 244: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 245: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 246: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	76,  // 247: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	77,  // 248: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	35,  // 249: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	242, // 250: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	244, // 251: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	211, // 252: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	181, // 253: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	212, // 254: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 255: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	215, // 256: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	215, // 257: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	233, // 258: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	232, // 259: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	234, // 260: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	272, // 261: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 262: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	238, // 263: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	235, // 264: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	273, // 265: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	243, // 266: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	243, // 267: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	246, // 268: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	248, // 269: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	247, // 270: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	247, // 271: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	249, // 272: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	255, // 273: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	256, // 274: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	253, // 275: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	258, // 276: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	257, // 277: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	263, // 278: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	266, // 279: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	261, // 280: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	262, // 281: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	82,  // 282: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	82,  // 283: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	264, // 284: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	265, // 285: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	80,  // 286: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	82,  // 287: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	79,  // 288: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	82,  // 289: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 290: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 291: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 292: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 293: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 294: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	62,  // 295: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	65,  // 296: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	69,  // 297: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	72,  // 298: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	55,  // 299: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	89,  // 300: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	91,  // 301: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	94,  // 302: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	96,  // 303: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	103, // 304: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	105, // 305: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	107, // 306: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	110, // 307: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	114, // 308: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	118, // 309: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	120, // 310: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	122, // 311: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	112, // 312: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	124, // 313: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	126, // 314: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	135, // 315: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	137, // 316: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	141, // 317: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	141, // 318: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	72,  // 319: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	69,  // 320: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	148, // 321: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	151, // 322: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	128, // 323: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	130, // 324: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	239, // 325: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	134, // 326: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	133, // 327: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	132, // 328: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	70,  // 329: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	152, // 330: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	154, // 331: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	228, // 332: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	230, // 333: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	236, // 334: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 335: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 336: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 337: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 338: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	203, // 339: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 340: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	240, // 341: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 342: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 343: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 344: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	47,  // 345: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	156, // 346: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	70,  // 347: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	69,  // 348: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	158, // 349: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	164, // 350: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	166, // 351: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	57,  // 352: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	259, // 353: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 354: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 355: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 356: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 357: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 358: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	64,  // 359: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	66,  // 360: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	70,  // 361: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	73,  // 362: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	56,  // 363: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	90,  // 364: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	92,  // 365: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	95,  // 366: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	97,  // 367: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	104, // 368: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	106, // 369: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	108, // 370: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	111, // 371: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	115, // 372: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	119, // 373: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	121, // 374: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	123, // 375: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	113, // 376: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	125, // 377: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	127, // 378: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	136, // 379: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	138, // 380: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	142, // 381: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	142, // 382: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	73,  // 383: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	70,  // 384: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	149, // 385: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	70,  // 386: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	129, // 387: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	131, // 388: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	70,  // 389: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	73,  // 390: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	73,  // 391: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	138, // 392: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 393: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	153, // 394: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	155, // 395: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	229, // 396: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	231, // 397: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	237, // 398: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 399: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 400: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 401: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 402: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	204, // 403: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 404: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	241, // 405: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 406: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 407: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 408: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	48,  // 409: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	157, // 410: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	71,  // 411: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	70,  // 412: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	160, // 413: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	165, // 414: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	167, // 415: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	58,  // 416: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	260, // 417: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	354, // [354:418] is the sub-list for method output_type
-	290, // [290:354] is the sub-list for method input_type
-	290, // [290:290] is the sub-list for extension type_name
-	290, // [290:290] is the sub-list for extension extendee
-	0,   // [0:290] is the sub-list for field type_name
+	268, // 48: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
+	35,  // 49: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 50: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 51: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	55,  // 52: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	61,  // 53: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	60,  // 54: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	52,  // 55: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	63,  // 56: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	35,  // 57: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	66,  // 58: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	35,  // 59: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	67,  // 60: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	68,  // 61: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	33,  // 62: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	33,  // 63: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	47,  // 64: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	48,  // 65: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	76,  // 66: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	33,  // 67: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	74,  // 68: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	101, // 69: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	243, // 70: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	243, // 71: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	80,  // 72: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	75,  // 73: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	75,  // 74: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	77,  // 75: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	82,  // 76: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	82,  // 77: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	78,  // 78: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	79,  // 79: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
+	82,  // 80: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	82,  // 81: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	41,  // 82: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	81,  // 83: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	77,  // 84: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	79,  // 85: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
+	84,  // 86: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	85,  // 87: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	86,  // 88: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 89: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	85,  // 90: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	86,  // 91: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	269, // 92: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	93,  // 93: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	270, // 94: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	98,  // 95: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	271, // 96: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	102, // 97: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	38,  // 98: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	100, // 99: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	99,  // 100: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	41,  // 101: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	100, // 102: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	41,  // 103: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	109, // 104: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	116, // 105: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	215, // 106: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	117, // 107: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	215, // 108: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	215, // 109: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	142, // 110: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	137, // 111: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	70,  // 112: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	73,  // 113: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	59,  // 114: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	59,  // 115: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	81,  // 116: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	181, // 117: choir.v1.SubmitJobRequest.routine:type_name -> choir.v1.JobRoutine
+	139, // 118: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	140, // 119: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	140, // 120: choir.v1.JobUpdate.immediate:type_name -> choir.v1.JobChange
+	145, // 121: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	163, // 122: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	76,  // 123: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	144, // 124: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	244, // 125: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	245, // 126: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	250, // 127: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	59,  // 128: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	59,  // 129: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	139, // 130: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	44,  // 131: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	88,  // 132: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	88,  // 133: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	80,  // 134: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	41,  // 135: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	143, // 136: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
+	88,  // 137: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
+	41,  // 138: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
+	80,  // 139: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
+	77,  // 140: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	37,  // 141: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 142: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	77,  // 143: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	146, // 144: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	87,  // 145: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 146: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	147, // 147: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	187, // 148: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	150, // 149: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	98,  // 150: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	35,  // 151: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	52,  // 152: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	35,  // 153: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 154: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	163, // 155: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	163, // 156: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	162, // 157: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	161, // 158: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	159, // 159: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	254, // 160: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	44,  // 161: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	84,  // 162: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	41,  // 163: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	40,  // 164: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	37,  // 165: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	38,  // 166: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	41,  // 167: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	41,  // 168: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	33,  // 169: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	173, // 170: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	175, // 171: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	176, // 172: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	177, // 173: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	180, // 174: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	184, // 175: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	191, // 176: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	193, // 177: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	194, // 178: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	195, // 179: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	197, // 180: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	198, // 181: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	199, // 182: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	213, // 183: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	200, // 184: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	201, // 185: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	205, // 186: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	206, // 187: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	207, // 188: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	208, // 189: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	210, // 190: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	214, // 191: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	216, // 192: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	218, // 193: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	225, // 194: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	219, // 195: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	220, // 196: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	172, // 197: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	221, // 198: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	222, // 199: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	223, // 200: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	224, // 201: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	22,  // 202: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	209, // 203: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	186, // 204: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	190, // 205: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	226, // 206: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	227, // 207: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	202, // 208: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 209: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	178, // 210: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	179, // 211: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	217, // 212: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	185, // 213: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	169, // 214: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	171, // 215: choir.v1.Command.act:type_name -> choir.v1.Act
+	169, // 216: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	83,  // 217: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	170, // 218: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	174, // 219: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	34,  // 220: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	272, // 221: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	59,  // 222: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	183, // 223: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	242, // 224: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	182, // 225: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	81,  // 226: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	181, // 227: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
+	35,  // 228: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 229: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	186, // 230: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	35,  // 231: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	35,  // 232: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	188, // 233: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	187, // 234: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	35,  // 235: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	35,  // 236: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	192, // 237: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	35,  // 238: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	35,  // 239: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	35,  // 240: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	77,  // 241: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	196, // 242: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	189, // 243: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	245, // 244: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	35,  // 245: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 246: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 247: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	76,  // 248: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	77,  // 249: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	35,  // 250: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	242, // 251: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	244, // 252: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	211, // 253: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	181, // 254: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	212, // 255: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 256: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	215, // 257: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	215, // 258: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	233, // 259: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	232, // 260: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	234, // 261: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	273, // 262: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 263: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	238, // 264: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	235, // 265: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	274, // 266: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	243, // 267: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	243, // 268: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	246, // 269: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	248, // 270: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	247, // 271: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	247, // 272: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	249, // 273: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	255, // 274: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	256, // 275: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	253, // 276: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	258, // 277: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	257, // 278: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	263, // 279: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	266, // 280: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	261, // 281: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	262, // 282: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	82,  // 283: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	82,  // 284: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	264, // 285: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	265, // 286: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	80,  // 287: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	82,  // 288: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	79,  // 289: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	82,  // 290: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 291: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 292: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 293: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 294: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 295: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	62,  // 296: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	65,  // 297: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	69,  // 298: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	72,  // 299: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	55,  // 300: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	89,  // 301: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	91,  // 302: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	94,  // 303: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	96,  // 304: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	103, // 305: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	105, // 306: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	107, // 307: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	110, // 308: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	114, // 309: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	118, // 310: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	120, // 311: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	122, // 312: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	112, // 313: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	124, // 314: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	126, // 315: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	135, // 316: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	137, // 317: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	141, // 318: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	141, // 319: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	72,  // 320: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	69,  // 321: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	148, // 322: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	151, // 323: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	128, // 324: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	130, // 325: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	239, // 326: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	134, // 327: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	133, // 328: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	132, // 329: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	70,  // 330: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	152, // 331: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	154, // 332: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	228, // 333: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	230, // 334: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	236, // 335: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 336: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 337: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 338: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 339: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	203, // 340: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 341: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	240, // 342: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 343: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 344: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 345: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	47,  // 346: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	156, // 347: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	70,  // 348: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	69,  // 349: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	158, // 350: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	164, // 351: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	166, // 352: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	57,  // 353: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	259, // 354: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 355: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 356: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 357: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 358: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 359: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	64,  // 360: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	66,  // 361: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	70,  // 362: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	73,  // 363: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	56,  // 364: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	90,  // 365: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	92,  // 366: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	95,  // 367: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	97,  // 368: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	104, // 369: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	106, // 370: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	108, // 371: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	111, // 372: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	115, // 373: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	119, // 374: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	121, // 375: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	123, // 376: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	113, // 377: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	125, // 378: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	127, // 379: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	136, // 380: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	138, // 381: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	142, // 382: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	142, // 383: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	73,  // 384: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	70,  // 385: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	149, // 386: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	70,  // 387: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	129, // 388: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	131, // 389: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	70,  // 390: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	73,  // 391: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	73,  // 392: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	138, // 393: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 394: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	153, // 395: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	155, // 396: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	229, // 397: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	231, // 398: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	237, // 399: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 400: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 401: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 402: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 403: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	204, // 404: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 405: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	241, // 406: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 407: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 408: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 409: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	48,  // 410: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	157, // 411: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	71,  // 412: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	70,  // 413: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	160, // 414: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	165, // 415: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	167, // 416: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	58,  // 417: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	260, // 418: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	355, // [355:419] is the sub-list for method output_type
+	291, // [291:355] is the sub-list for method input_type
+	291, // [291:291] is the sub-list for extension type_name
+	291, // [291:291] is the sub-list for extension extendee
+	0,   // [0:291] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -24023,7 +24067,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   271,
+			NumMessages:   272,
 			NumExtensions: 0,
 			NumServices:   22,
 		},

@@ -47,7 +47,8 @@ func (c *schemaCommand) accept(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case conflicts != nil:
 		return usererr.WithHint(conflicts, "ask the operator to change the job; or delete the table "+
-			"and its rows with choir data drop, run this command again, and import the files again")
+			"and its rows with choir data drop, run this command again, and import the files again. If "+
+			"only the label's values differ, it is enough to delete the imports with choir data delete")
 	case c.JSON():
 		return cli.PrintJSON(t.Out, struct {
 			Accepted []node.SchemaChange `json:"accepted"`

@@ -14,6 +14,7 @@ type Command struct {
 	Pause    pauseCommand    `cmd:"" help:"Pause a job after the current round."`
 	Resume   resumeCommand   `cmd:"" help:"Resume a paused job."`
 	Continue continueCommand `cmd:"" help:"Train more rounds, or start a recurring job's next run now."`
+	Restart  restartCommand  `cmd:"" help:"Train a recurring job from scratch with new statistics."`
 	Regroup  regroupCommand  `cmd:"" help:"Assign the nodes of masked jobs to new fixed sets. This can reveal data of individual nodes."`
 	Approve  approveCommand  `cmd:"" help:"Approve a job, as a privacy officer."`
 	Halt     haltCommand     `cmd:"" help:"Halt a job, as a privacy officer."`

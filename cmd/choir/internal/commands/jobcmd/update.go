@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -229,6 +230,10 @@ func newUpdateView(u *choirv1.JobUpdate) *updateView {
 	return v
 }
 
+func (v *updateView) restarts() bool {
+	return slices.ContainsFunc(v.Changes, func(c changeView) bool { return c.Key == "restart" })
+}
+
 func (v *updateView) printChanges(out io.Writer) {
 	for _, c := range v.Changes {
 		fmt.Fprintf(out, "  %s\n", format.OneLine(c.Key+": "+format.ShortDurations(c.How)))
@@ -245,6 +250,8 @@ func (v *updateView) print(out io.Writer) {
 	switch {
 	case v.Waits != "":
 		fmt.Fprintln(out, "the update waits", v.Waits)
+	case v.Begins.IsZero() && v.restarts():
+		fmt.Fprintln(out, "the update takes effect after the current round")
 	case v.Begins.IsZero():
 		fmt.Fprintln(out, "the update takes effect with the next run; the current run keeps the old "+
 			"settings")
@@ -258,6 +265,9 @@ func (v *updateView) print(out io.Writer) {
 	case v.Replaces:
 		fmt.Fprintln(out, "that run's model will be released without being compared with an "+
 			"earlier release")
+	case v.restarts():
+		fmt.Fprintln(out, "that run trains from scratch; its model will be released unless it is worse "+
+			"than the served model")
 	case v.FromScratch:
 		fmt.Fprintln(out, "that run trains from scratch; its model will be released if it beats the "+
 			"served model")
