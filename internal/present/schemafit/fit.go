@@ -97,7 +97,8 @@ func (j *Job) Lines(name, table string, recurs, external bool) []advice.Text {
 	}
 	if len(j.Odd) > 0 {
 		lines = append(lines, "such a node waits until its owner confirms the numbers, or converts "+
-			"them from another unit, such as cents; the node's alert shows how")
+			"them from another unit, such as cents; the node's alert shows how, and how to renew the "+
+			"job's statistics afterwards")
 	}
 	all := advice.Prose(lines...)
 	export := advice.New(AwaitProposals(j.Proposed), "run ", ExportCommand(table))

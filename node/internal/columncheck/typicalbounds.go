@@ -64,6 +64,18 @@ func updateBounds(
 	return all
 }
 
+// keepWidth undoes any narrowing of the bounds that were known before. The coordinators see whether
+// a masked node declines. If they could narrow its bounds step by step with crafted statistics, they
+// would find the magnitude of its values.
+func keepWidth(now, before map[string]typicalBounds) {
+	for name, was := range before {
+		u := now[name]
+		u.Max = max(u.Max, was.Max)
+		u.Min = min(u.Min, cmp.Or(was.Min, u.Min))
+		now[name] = u
+	}
+}
+
 // update moves the bounds towards the range `to`, which was computed from new statistics. `others`
 // is the magnitude of the other nodes' values, or 0 if it is unknown.
 func (u *typicalBounds) update(to validate.TypicalRange, others float64) {

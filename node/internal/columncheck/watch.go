@@ -230,7 +230,11 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 		// `own` holds this node's column statistics. It is nil if the node did not contribute to
 		// the federation's statistics.
 		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job])
-		j.Usual = updateBounds(j.Usual, stats, own, job.Private)
+		before := j.Usual
+		j.Usual = updateBounds(before, stats, own, job.Private)
+		if job.Masked && job.Waits {
+			keepWidth(j.Usual, before)
+		}
 		delete(w.sent, j.Job)
 	}
 	kept := map[string]int{}
