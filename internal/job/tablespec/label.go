@@ -61,7 +61,7 @@ func (l *Label) Conflict(table *schemas.Schema) string {
 	if table == nil || table.Label != l.Name {
 		return ""
 	}
-	return cmp.Or(l.StatusConflict(table), l.cancellationConflict(table))
+	return cmp.Or(l.StatusConflict(table), l.CancellationConflict(table))
 }
 
 // The meanings of a status.
@@ -94,9 +94,9 @@ func (l *Label) StatusConflict(table *schemas.Schema) string {
 	return ""
 }
 
-// cancellationConflict finds a column that the table's files have, and without which its totals
-// count cancelled lines that the job skips. The opposite cannot happen; see totals.Builder.Follow.
-func (l *Label) cancellationConflict(table *schemas.Schema) string {
+// CancellationConflict is the part of Conflict that makes the table's totals count cancelled lines
+// which the job skips. totals.Builder.Follow handles the opposite case.
+func (l *Label) CancellationConflict(table *schemas.Schema) string {
 	for _, name := range slices.Sorted(maps.Keys(l.Cancelled)) {
 		if schemas.Ignores(table, name) && schemas.ColumnIndex(table, l.Cancelled[name]) < 0 {
 			return "the job skips the lines that column " + name + " marks as cancelled, but the table " +

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -84,5 +85,6 @@ func (s *Submission) tableMisfit(
 	settings, err := tablespec.Parse(encoded)
 	table = schemas.WithoutHistoryColumns(table) // nodes compute these columns; no table stores them
 	table.Grow = settings.Grow
-	return store.Misfit(table, next), err
+	cancelled := tablespec.LabelOf(next, nil).CancellationConflict(table)
+	return cmp.Or(store.Misfit(table, next), cancelled), err
 }
