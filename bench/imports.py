@@ -285,7 +285,8 @@ def main(choir: str, count: int = 500, first: int = 0) -> int:
                 print(f"seed {seed}, {c.title}, {way}: {how}: {' '.join(said.split())[:400]}", flush=True)
     for way, tally in tallies.items():
         print(f"{way}: " + "; ".join(f"{n} {how}" for how, n in tally.most_common()))
-    return int(any(t["WRONG IN SILENCE"] for t in tallies.values()) or tallies["with --answers"]["refused"] > count / 10)
+    wrong = any(t["WRONG IN SILENCE"] for t in tallies.values())
+    return int(wrong or tallies["with --answers"]["refused"] > count / 10)
 
 
 if __name__ == "__main__":

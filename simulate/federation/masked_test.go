@@ -220,7 +220,7 @@ func withPurchases(s *shops, cfg *FederationConfig) {
 	schema, err := schemas.ParseSchema([]byte(`{"name": "purchases", "unit": "purchase", "label": "item",
 		"columns": [
 		{"name": "customer", "kind": "id", "hashed": true, "max": 9999, "owner": true, "required": true},
-		{"name": "at", "kind": "time", "required": true},
+		{"name": "at", "kind": "time", "counter": true, "required": true},
 		{"name": "history", "kind": "sequence", "length": 4, "max": 12, "of": "item", "by": "customer"},
 		{"name": "item", "kind": "id", "min": 1, "max": 12, "required": true}]}`))
 	s.must(err)
