@@ -79,7 +79,8 @@ func ForFiles(s *Schema) *Schema {
 // Ignores reports whether a schema lists any of the names under Ignore, regardless of case.
 func Ignores(s *Schema, names ...string) bool {
 	return slices.ContainsFunc(s.Ignore, func(ignored string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, ignored) })
+		same := func(name string) bool { return strings.EqualFold(name, ignored) }
+		return slices.ContainsFunc(names, same)
 	})
 }
 

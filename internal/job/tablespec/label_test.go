@@ -29,7 +29,8 @@ func TestAFilledLabelConflictsWithAPendingValue(t *testing.T) {
 	job := labelled("//open")
 	table.Columns[0].Filled = true
 	job.Columns[0].Filled = true
-	if got := conflict(table, job); !strings.Contains(got, `"open" as yes, but the job counts it as pending`) {
+	got := conflict(table, job)
+	if !strings.Contains(got, `"open" as yes, but the job counts it as pending`) {
 		t.Errorf("got %q", got)
 	}
 	if got := conflict(job, job); got != "" {
@@ -63,7 +64,8 @@ func TestLabelConflict(t *testing.T) {
 			t.Errorf("the own table of job %s: %s", c.job, got)
 		}
 	}
-	if got := LabelOf(labelled("lost"), StatusesOf(nil)).Conflict(labelled("lost back/paid")); got != "" {
+	unknown := LabelOf(labelled("lost"), StatusesOf(nil))
+	if got := unknown.Conflict(labelled("lost back/paid")); got != "" {
 		t.Errorf("a job without settings: %s", got)
 	}
 }
