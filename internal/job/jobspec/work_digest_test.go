@@ -16,8 +16,8 @@ import (
 func TestWorkDigestCoversTheTask(t *testing.T) {
 	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped",
 		"next", "shadowed", "grouping", "regrouping", // older nodes share groups and do not support sets
-		"last_replacement",  // may change during a round
-		"terms", "statuses"} // used only in refusals; they do not affect any update
+		"last_replacement",              // may change during a round
+		"terms", "statuses", "restarts"} // used only in refusals; they do not affect any update
 	fields := (&choirv1.Task{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f, task := fields.Get(i), &choirv1.Task{}
