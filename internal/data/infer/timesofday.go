@@ -15,7 +15,7 @@ import (
 
 // timeWords matches the parts of a name that tell "Order Date" from "order_time".
 var timeWords = regexp.MustCompile(
-	`datum|date|day|time|hour|(uhr)?zeit|fecha|hora|heure|日期|日付|时间|時間|时刻|時刻|` +
+	`datum|date|day|time|hour|(uhr)?zeit|fecha|hora|heure|日期|日付|日$|时间|時間|时刻|時刻|` +
 		`\b(of|de|at|on|data|ora|orario|horário|clock|local|utc)\b| `)
 
 // subjectOf returns what a column of dates or times is about, such as "order".

@@ -66,6 +66,7 @@ func TestDraftJoinsDateAndTime(t *testing.T) {
 		"JSON": {files: all(objects), want: all("timeOfDay: .time.")},
 		"two pairs": {files: withCells("order_date,order_time,ship_date,ship_time", twice),
 			want: all("order_date, .*timeOfDay: .order_time.", "ship_date, .*timeOfDay: .ship_time.")},
+		"Japanese":       {files: withCells("注文日,注文時間", split), want: all("timeOfDay: .注文時間.")},
 		"other subjects": {files: withCells("signup_date,call_time", split), not: all("timeOfDay")},
 		"a duration":     {files: withCells("date,time_taken", split), not: all("timeOfDay")},
 		"no time word":   {files: withCells("date,prep", split), not: all("timeOfDay")},

@@ -4,7 +4,7 @@ package coltype
 // Plurals are omitted on purpose: a column named "customers" holds a count, not customer ids.
 const (
 	identifying = `id no nr num number nummer numero número numéro code codigo código codice key
-		ref reference references referenz référence referencia uuid guid token 编号 号 号码 编码 代码
+		ref reference references referenz référence referencia uuid guid token 番号 编号 号 号码 编码 代码
 		条码 条形码`
 	naming = `name nom nombre nome vorname nachname prenom prénom apellido sobrenome cognome
 		surname firstname lastname fullname username nickname nick login 姓名 名字 昵称 名称 名`
@@ -17,7 +17,7 @@ const (
 	persons = `customer cust user usr uid client member buyer shopper visitor guest person patient
 		student subscriber reviewer recipient sender holder cardholder applicant borrower passenger
 		payer account household kunde kunden käufer nutzer benutzer mitglied empfänger utilisateur
-		acheteur cliente usuario usuário utente comprador 用户 客户 顾客 会员 买家 账号 帐号 人`
+		acheteur cliente usuario usuário utente comprador 用户 客户 顾客 顧客 会員 会员 买家 账号 帐号 人`
 	staff = `employee staff author driver courier agent rep salesperson salesman cashier clerk
 		manager assignee doctor host owner seller payee by mitarbeiter verkäufer vendedor 员工`
 	contacts = `email mail phone telephone tel mobile cellphone fax whatsapp address addr street
@@ -27,7 +27,7 @@ const (
 		邮箱 电话 手机 地址 住址 身份证 生日 出生日期 微信`
 	visits = "session visit"
 	events = visits + ` order invoice receipt booking bestellung bestell rechnung rechnungs
-		commande facture pedido factura ordine 订单 单号`
+		commande facture pedido factura ordine 注文 订单 单号`
 	payments = `payment transaction txn card cc tracking ticket review row record basket cart loan
 		zahlung zahlungs konto karten 交易 支付 流水 卡 银行卡`
 
