@@ -220,7 +220,7 @@ func withPurchases(s *shops, cfg *FederationConfig) {
 	schema, err := schemas.ParseSchema([]byte(`{"name": "purchases", "unit": "purchase", "label": "item",
 		"columns": [
 		{"name": "customer", "kind": "id", "hashed": true, "max": 9999, "owner": true, "required": true},
-		{"name": "at", "kind": "time", "counter": true, "required": true},
+		{"name": "at", "kind": "time", "required": true},
 		{"name": "history", "kind": "sequence", "length": 4, "max": 12, "of": "item", "by": "customer"},
 		{"name": "item", "kind": "id", "min": 1, "max": 12, "required": true}]}`))
 	s.must(err)
@@ -237,7 +237,7 @@ func withPurchases(s *shops, cfg *FederationConfig) {
 		for i := range int64(10) {
 			c := before[&rows[0]] + i + 1
 			for k := range int64(6) {
-				text += fmt.Sprintf("c%d,%d,%d\n", c, 1000*c+k, 1+(c+k)%12)
+				text += fmt.Sprintf("c%d,%d,%d\n", c, 100_000+1000*c+k, 1+(c+k)%12)
 			}
 		}
 		_, err := io.WriteString(w, text)
