@@ -2,6 +2,7 @@ package localnode
 
 import (
 	"context"
+	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/upfolder"
@@ -17,11 +18,9 @@ func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 		return nil
 	}
 	err := folder.Await(ctx, t.Err, func() bool {
-		file, err := n.ReadConfig()
-		if err == nil {
-			_, err = node.Control(ctx, file.Dir)
-		}
-		return err == nil && folder.Started()
+		// ServingShops also resolves an alias in n.Node, so it must come first.
+		runs := func(shop LocalShop) bool { return shop.isRunning(ctx) }
+		return folder.Started() && (slices.ContainsFunc(n.ServingShops(), runs) || n.isRunning(ctx))
 	})
 	if file, _ := n.ReadConfig(); !folder.Started() && cli.Exists(file.Dir) {
 		// `choir up` has never run in this directory, but a separately configured node exists. The
@@ -29,4 +28,12 @@ func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 		return nil
 	}
 	return err
+}
+
+func (n Flag) isRunning(ctx context.Context) bool {
+	file, err := n.ReadConfig()
+	if err == nil {
+		_, err = node.Control(ctx, file.Dir)
+	}
+	return err == nil
 }

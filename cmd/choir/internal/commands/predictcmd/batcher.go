@@ -28,7 +28,7 @@ type batch struct {
 	rows   []predictionfile.Row
 	values []schemas.Row       // parsed values of the valid rows
 	ids    scoring.Identifiers // of the valid rows
-	nodes  []string            // node of each valid row, if there is a router
+	routes []*route            // route of each valid row, if there is a router
 	cells  []string            // raw cells of all rows
 	last   bool                // see scoring.Request.Last
 	bytes  int                 // memory that the cells use, in bytes
@@ -105,7 +105,8 @@ func (b *batcher) read(
 	if !b.countsRows {
 		from = cli.WithProgress(file, size, b.meter)
 	}
-	skipped, err := kind.ReadForScoring(from, b.name, b.schema, how, &b.file, b.addValidRow)
+	skipped, err := kind.ReadForScoring(from, b.name, b.schema, how, &b.file,
+		func(line int, row schemas.Row) error { return b.addValidRow(ctx, line, row) })
 	if cut, ok := errors.AsType[*rowsfile.CutPipeError](rowsfile.PipeError(file)); ok {
 		return skipped, usererr.WithHint(cut, cut.Advice)
 	}
@@ -121,14 +122,16 @@ func (b *batcher) read(
 	return skipped, err
 }
 
-func (b *batcher) addValidRow(line int, row schemas.Row) error {
+func (b *batcher) addValidRow(ctx context.Context, line int, row schemas.Row) error {
 	if r := b.router; r != nil {
-		shop := b.file.CellText(b.schema, r.column)
-		if r.nodes[shop] == "" {
-			return b.Take(validate.NewBadRow(b.name, line,
-				validate.CellError{Err: fmt.Errorf("%s is %.60q: %s", r.column, shop, r.refusal)}))
+		to, err := r.choose(ctx, line, b.file.CellText(b.schema, r.column))
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
-		b.next.nodes = append(b.next.nodes, r.nodes[shop])
+		if err != nil {
+			return b.Take(validate.NewBadRow(b.name, line, validate.CellError{Err: err}))
+		}
+		b.next.routes = append(b.next.routes, to)
 	}
 	for _, u := range b.pending {
 		at := slices.IndexFunc(b.unknownValues,

@@ -204,7 +204,11 @@ func interruptedError(ctx context.Context, err error) error {
 // printSummary prints the number of scored rows. It returns an error if there were more bad rows
 // than --skip-bad allows.
 func (c *Command) printSummary(t *cli.Terminal, in *batcher, s *scorer) error {
-	fmt.Fprintf(t.Err, "scored %s with %s\n", rowCount(in.rows-in.badRows), s.source)
+	if scored := in.rows - in.badRows; s.router == nil || scored == 0 {
+		fmt.Fprintf(t.Err, "scored %s with %s\n", rowCount(scored), s.source)
+	} else {
+		s.router.printSummary(t.Err)
+	}
 	if in.badRows <= c.SkipBad {
 		return nil
 	}

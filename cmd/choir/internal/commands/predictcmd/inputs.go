@@ -29,11 +29,10 @@ const (
 
 // modelInputs holds the inputs and the model metadata needed for a prediction request.
 type modelInputs struct {
-	columns    []tensorView // inputs with their values
-	outputs    []tensorName
-	hasHistory bool     // whether the model has history features
-	labels     []string // class names, in the order of the probabilities
-	label      itemLabel
+	columns []tensorView // inputs with their values
+	outputs []tensorName
+	labels  []string // class names, in the order of the probabilities
+	label   itemLabel
 }
 
 type tensorName struct {
@@ -90,7 +89,6 @@ func (s *predictionClient) inputs(
 	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Computed, "[]")), &computed); err != nil {
 		return a, fmt.Errorf("decode the model's history features: %w", err)
 	}
-	a.hasHistory = len(computed) > 0
 	for _, name := range computed {
 		columns = append(columns, tensorView{Name: name, Datatype: "FP64"})
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"choir.example/internal/data/predictionlog"
@@ -19,7 +17,10 @@ import (
 func (s *scorer) finishLog(ctx context.Context) (sum predictionlog.Counts) {
 	used := []*scorer{s}
 	if s.router != nil {
-		used = slices.Collect(maps.Values(s.router.scorers))
+		used = nil
+		for _, to := range s.router.used() {
+			used = append(used, to.scorer)
+		}
 	}
 	for _, one := range used {
 		if one.Logs {

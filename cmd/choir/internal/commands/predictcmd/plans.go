@@ -74,15 +74,14 @@ func planCells(s *schemas.Schema, columns []string, file *readers.Scoring, row s
 // ownPlans returns a test for the rows that name no other shop, either by its node or by the column
 // that divides a combined file.
 func (c *Command) ownPlans(s *schemas.Schema) func(*readers.Scoring) bool {
-	config, err := c.ReadConfig()
-	if c.URL != "" || err != nil {
+	name, own := c.ownRows()
+	if name == "" {
 		return func(*readers.Scoring) bool { return true }
 	}
-	own, _ := config.OwnRows() // the node is running, so its configuration is valid
 	return func(file *readers.Scoring) bool {
 		node := file.CellText(s, nodeColumn)
 		if node != "" && schemas.ColumnIndex(s, nodeColumn) < 0 &&
-			!strings.EqualFold(node, names.Display(config.Name)) {
+			!strings.EqualFold(node, names.Display(name)) {
 			return false
 		}
 		return own == nil || file.CellText(s, own.Column) == "" ||

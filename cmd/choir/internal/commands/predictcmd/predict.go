@@ -61,7 +61,8 @@ with the reason in the column "error". The exit code is 1 if there are more inva
 --skip-bad allows. A file is refused if an important input is absent, or has another unit or other
 categories than in training; --as-is scores it anyway. If the table's schema has logPredictions:
 true, the node logs the first prediction for each row, and scores it when an import brings the
-outcome.
+outcome. If the shops of a choir up directory share a combined file, its shop column sends each row
+to that shop's node.
 
 With KEY=VALUE arguments, the command makes one prediction: choir predict purchase pages=12
 weekend=true. Keep the prediction's id for choir feedback. For an image model, pass the path of a
@@ -106,8 +107,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.checkEventFlags(); err != nil {
 		return err
 	}
-	if !c.isModelFile() && c.URL == "" && c.Wait == 0 {
-		if err := c.AwaitUp(ctx, t); err != nil {
+	if !c.isModelFile() && c.URL == "" {
+		if err := c.awaitUp(ctx, t); err != nil {
 			return err
 		}
 	}
@@ -125,14 +126,19 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.isModelFile():
 		return c.predictFromFile(t)
 	}
+	if c.URL == "" {
+		if err := c.ChooseNodeBy(t, c.Values); err != nil {
+			return err
+		}
+	}
 	s, err := c.awaitModel(ctx, t)
 	if err != nil {
 		return err
 	}
 	path := c.modelPath(ctx, s)
 	inputs, err := s.inputs(ctx, path, c.Values)
-	if err == nil && inputs.hasHistory {
-		err = c.checkShop()
+	if err == nil {
+		err = c.checkShop(ctx, t)
 	}
 	if err != nil {
 		return err
@@ -211,25 +217,6 @@ func (c *Command) modelPath(ctx context.Context, node *predictionClient) string 
 		}
 	}
 	return "/v2/models/" + url.PathEscape(name)
-}
-
-// ChooseNode selects the node that makes the prediction. It does nothing for a model file or with
-// --url or --next.
-func (c *Command) ChooseNode(t *cli.Terminal) error {
-	if c.isModelFile() || c.URL != "" || c.Next != nil {
-		return nil
-	}
-	if !slices.ContainsFunc(c.Values, isRowsFile) {
-		return c.ChooseNodeBy(t, c.Values)
-	}
-	if c.Combined("") != nil && c.Node == "" && !c.Shared {
-		// Use the federated model. The file may contain rows from all shops, and one shop's
-		// personal model must not be used for another shop's rows.
-		c.Shared = true
-		fmt.Fprintln(t.Err, "choir: using the federated model, because the file may contain rows from "+
-			"all shops; add --node NAME to use one shop's personal model")
-	}
-	return nil // the node for a file depends on the model; see shopScorer
 }
 
 // isModelFile reports whether c.Name is a file path rather than a model name. An existing file

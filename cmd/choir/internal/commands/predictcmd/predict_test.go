@@ -30,12 +30,14 @@ func TestEachShopGetsTheIdentifiersOfItsRows(t *testing.T) {
 		return scoring.Predictions{Outputs: []task.Tensor{{Numbers: make([]float64, n)}},
 			Log: predictionlog.Counts{Logged: 1, NoKey: 2, NoOwner: 3}}, nil
 	}
-	s.router = &shopRouter{scorers: map[string]*scorer{"north": s, "south": s}}
+	north := &route{scorer: s, rows: 2}
+	south := &route{scorer: s, rows: 1}
+	s.router = &shopRouter{routes: []*route{north, south}}
 	_, err := s.scoreBatch(t.Context(), batch{values: make([]schemas.Row, 3),
-		nodes: []string{"north", "south", "north"}, ids: scoring.Identifiers{"id": {"a", "b", "c"}}})
+		routes: []*route{north, south, north}, ids: scoring.Identifiers{"id": {"a", "b", "c"}}})
 	printLogCounts(&out, s.finishLog(t.Context()),
 		[]schemas.Column{{Name: "id", Key: true}, {Name: "at"}})
-	const want = "|ac|b|||logged 2 predictions; 4 not logged for lack of a usable key (id); " +
+	const want = "ac|b|||logged 2 predictions; 4 not logged for lack of a usable key (id); " +
 		"6 not logged for lack of an owner or a stored key\n"
 	if err != nil || out.String() != want {
 		t.Errorf("%q, %v", &out, err)

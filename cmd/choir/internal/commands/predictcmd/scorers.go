@@ -35,6 +35,14 @@ type scorer struct {
 	router           *shopRouter // nil if this scorer can score any row
 }
 
+// scoreBatch returns the predictions for a batch's valid rows, in their order.
+func (s *scorer) scoreBatch(ctx context.Context, b batch) (scoring.Predictions, error) {
+	if s.router != nil {
+		return s.router.score(ctx, b)
+	}
+	return s.score(ctx, b)
+}
+
 func (c *Command) scoringOptions() scoring.Request {
 	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
 		Candidates: c.Candidates, OnlyNew: c.OnlyNew, Target: c.Target}

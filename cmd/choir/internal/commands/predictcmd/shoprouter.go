@@ -2,140 +2,152 @@ package predictcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
-	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/scoring"
-	"choir.example/internal/usererr"
 	"choir.example/model/task"
 )
 
-const scoreByShopHint = "score a separate file for each shop, with --node NAME"
-
-// shopRouter assigns rows to nodes, because only a row's own node has its history.
+// shopRouter sends each row of a data file to its shop's node, which has the shop's histories,
+// personal model and prediction log.
+//
+// A row without a usable node gets the federated model and is not logged. If the model needs the
+// shop's stored rows, the row gets no prediction.
 type shopRouter struct {
-	column  string
-	nodes   map[string]string // node names by the column's value
-	refusal string            // why a row with any other value gets no prediction
+	column   string
+	byValue  map[string]*route // by the column's value; "" if the cell is empty or absent
+	unlisted *route            // for any other value
+	fallback *route            // the federated model; nil if the model needs a shop's rows
+	routes   []*route          // all of the above, in the order of the summary
 
-	connect func(ctx context.Context, node string) (*scorer, error)
-	scorers map[string]*scorer // by node name
+	// The file is read for one node's model. Other nodes must have the same inputs and outputs.
+	schema  *schemas.Schema
+	outputs []task.Tensor // without rows
 }
 
-// shopScorer returns a node's scorer for a data file. If the model has history and the file may
-// hold several shops' rows, the scorer has a router.
-func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) (*scorer, error) {
-	s, err := c.nodeScorer(ctx, t)
-	if c.URL != "" {
-		return s, err
-	}
-	if err != nil || s.Schema.History == nil {
-		_ = c.Flag.ChooseNode(t) // only names the default node, and cannot fail
-		return s, err
-	}
-	if listed := c.Combined(path); listed != nil && len(listed.Shops) > 1 && c.Node == "" {
-		if !c.Shared { // choir up had not started when ChooseNode ran
-			c.Shared = true
-			return c.shopScorer(ctx, t, path)
-		}
-		s.router = c.newShopRouter(t, listed)
-		s.source += ", each on its shop's node"
-		return s, nil
-	}
-	if err := c.ChooseNodeFor(t, path); err != nil {
-		return nil, err
-	}
-	c.node = nil // the file's name may have selected another node
-	if s, err = c.nodeScorer(ctx, t); err != nil {
-		return nil, err
-	}
-	file, err := c.ReadConfig()
+// route is the destination of one shop's rows.
+type route struct {
+	node    string
+	connect func(context.Context) (*scorer, error) // called for the first row
+	scorer  *scorer
+	err     error // why the route cannot be used
+
+	rows     int    // number of rows that it scores
+	diverted int    // number of rows that the fallback scores instead
+	example  string // the first of those rows, and the reason
+}
+
+// newShopRouter returns a router without shops, for a file that is read for the given scorer.
+func newShopRouter(ctx context.Context, column string, first *scorer) (*shopRouter, error) {
+	empty, err := first.score(ctx, batch{})
 	if err != nil {
 		return nil, err
 	}
-	own, err := file.OwnRows()
-	if own != nil {
-		s.router = &shopRouter{column: own.Column, nodes: map[string]string{"": file.Name},
-			scorers: map[string]*scorer{file.Name: s},
-			refusal: "node " + file.Name + " lacks this shop's history; use the shop's own node"}
-		s.router.assign(file.Name, own.Values)
-	}
-	return s, err
+	r := &shopRouter{column: column, byValue: map[string]*route{}, schema: first.Schema,
+		outputs: empty.Outputs}
+	r.unlisted = r.add(&route{err: errors.New(shopsfile.Name + " does not list this shop")})
+	return r, nil
 }
 
-// checkShop returns an error if the KEY=VALUE inputs name a shop whose rows the node does not have.
-func (c *Command) checkShop() error {
-	file, err := c.ReadConfig()
-	if c.URL != "" || err != nil {
-		return nil // only a node's configuration says which shops it has
-	}
-	own, err := file.OwnRows()
-	for _, input := range c.Values {
-		key, value, _ := strings.Cut(input, "=")
-		if own != nil && strings.EqualFold(key, own.Column) && !slices.Contains(own.Values, value) {
-			return usererr.WithHint(fmt.Errorf("node %s lacks the history of %s", file.Name, input),
-				"spell the shop as in "+shopsfile.Name+", and use its own node")
-		}
-	}
-	return err
-}
-
-func (c *Command) newShopRouter(t *cli.Terminal, listed *shopsfile.File) *shopRouter {
-	r := &shopRouter{column: listed.Column(), nodes: map[string]string{},
-		scorers: map[string]*scorer{},
-		refusal: "the model needs a shop's history; use a value from " + shopsfile.Name +
-			", or omit the column and add --node NAME"}
-	for _, shop := range listed.Shops {
-		if shop.Rows != nil {
-			r.assign(shop.Name, shop.Rows.Values)
-		}
-	}
-	r.connect = func(ctx context.Context, node string) (*scorer, error) {
-		own := *c
-		own.Node, own.node = node, nil
-		return own.nodeScorer(ctx, t)
-	}
-	return r
-}
-
-func (r *shopRouter) assign(node string, values []string) {
+// add makes `to` the route for the given values of the shop column.
+func (r *shopRouter) add(to *route, values ...string) *route {
+	r.routes = append(r.routes, to)
 	for _, value := range values {
-		r.nodes[value] = node
+		r.byValue[value] = to
 	}
+	return to
 }
 
-// scoreBatch returns the predictions for a batch's valid rows, in their order.
-func (s *scorer) scoreBatch(ctx context.Context, b batch) (scoring.Predictions, error) {
-	if s.router == nil {
-		return s.score(ctx, b)
+// needsShopRows reports whether a model's predictions depend on the rows that a node stores.
+func needsShopRows(s *schemas.Schema) bool {
+	return s.History != nil || schemas.PurchaseHistory(s) != nil || schemas.IsEventLog(s)
+}
+
+// choose returns the route for a row, or the reason why the row gets no prediction.
+func (r *shopRouter) choose(ctx context.Context, line int, shop string) (*route, error) {
+	own := cmp.Or(r.byValue[shop], r.unlisted)
+	if r.open(ctx, own) {
+		own.rows++
+		return own, nil
 	}
-	all, err := s.score(ctx, batch{}) // the outputs' names and widths
+	if r.fallback == nil || !r.open(ctx, r.fallback) {
+		return nil, fmt.Errorf("%s is %.60q: %w", r.column, shop, own.err)
+	}
+	if own.diverted == 0 {
+		own.example = fmt.Sprintf("line %d, where %s is %.60q: %v", line, r.column, shop, own.err)
+	}
+	own.diverted++
+	r.fallback.rows++
+	return r.fallback, nil
+}
+
+// open reports whether a route can be used. It tries to connect only once.
+func (r *shopRouter) open(ctx context.Context, to *route) bool {
+	if to.scorer == nil && to.err == nil {
+		var err error
+		if to.scorer, err = r.connectCompatible(ctx, to); err != nil {
+			to.err = fmt.Errorf("node %s: %w", to.node, err)
+		}
+	}
+	return to.err == nil
+}
+
+func (r *shopRouter) connectCompatible(ctx context.Context, to *route) (*scorer, error) {
+	s, err := to.connect(ctx)
 	if err != nil {
-		return all, err
+		return nil, err
 	}
-	outputs := map[string][]task.Tensor{}
-	for _, node := range b.nodes {
-		if outputs[node] == nil {
-			if outputs[node], err = s.scoreOn(ctx, node, b.partFor(node), &all); err != nil {
-				return all, fmt.Errorf("node %s: %w", node, err)
+	empty, err := s.score(ctx, batch{})
+	if err != nil {
+		return nil, err
+	}
+	sameShape := func(x, y task.Tensor) bool { return x.Name == y.Name && x.Width == y.Width }
+	if !bytes.Equal(s.Schema.Encode(), r.schema.Encode()) ||
+		!slices.EqualFunc(empty.Outputs, r.outputs, sameShape) {
+		return nil, fmt.Errorf("release %d has other inputs or outputs than on the first shop's node; "+
+			"score this shop's rows with --node %s", s.Version, to.node)
+	}
+	return s, nil
+}
+
+// score returns the predictions for a batch's valid rows, in their order.
+func (r *shopRouter) score(ctx context.Context, b batch) (all scoring.Predictions, _ error) {
+	for _, output := range r.outputs {
+		all.Outputs = append(all.Outputs, task.Tensor{Name: output.Name, Width: output.Width})
+	}
+	outputs := map[*route][]task.Tensor{}
+	for _, to := range b.routes {
+		if outputs[to] == nil {
+			part, err := to.scorer.score(ctx, b.partFor(to))
+			if err != nil {
+				return all, fmt.Errorf("node %s: %w", to.node, err)
 			}
+			outputs[to] = part.Outputs
+			for _, note := range part.Notes {
+				all.Notes = append(all.Notes, "node "+to.node+": "+note)
+			}
+			all.Cut += part.Cut
+			all.Strangers += part.Strangers
 		}
 		for i := range all.Outputs {
-			moveRow(&all.Outputs[i], &outputs[node][i])
+			moveRow(&all.Outputs[i], &outputs[to][i])
 		}
 	}
 	return all, nil
 }
 
-// partFor returns the values and identifiers of one node's rows.
-func (b batch) partFor(node string) batch {
+// partFor returns the values and identifiers of one route's rows.
+func (b batch) partFor(to *route) batch {
 	part := batch{ids: scoring.Identifiers{}}
-	for i, own := range b.nodes {
-		if own == node {
+	for i, own := range b.routes {
+		if own == to {
 			part.values = append(part.values, b.values[i])
 			for name, texts := range b.ids {
 				part.ids[name] = append(part.ids[name], texts[i])
@@ -143,40 +155,6 @@ func (b batch) partFor(node string) batch {
 		}
 	}
 	return part
-}
-
-// scoreOn returns a node's outputs for rows of s.Schema, and adds its warnings to `all`.
-func (s *scorer) scoreOn(
-	ctx context.Context, node string, rows batch, all *scoring.Predictions,
-) (_ []task.Tensor, err error) {
-	r := s.router
-	if r.scorers[node] == nil {
-		if r.scorers[node], err = r.connect(ctx, node); err != nil {
-			return nil, err
-		}
-	}
-	own := r.scorers[node]
-	mismatch := usererr.WithHint(fmt.Errorf("release %d has other inputs or outputs than on the "+
-		"first shop's node", own.Version), scoreByShopHint)
-	if !bytes.Equal(own.Schema.Encode(), s.Schema.Encode()) {
-		return nil, mismatch
-	}
-	a, err := own.score(ctx, rows)
-	if err != nil {
-		return nil, err
-	}
-	sameShape := func(x, y task.Tensor) bool { return x.Name == y.Name && x.Width == y.Width }
-	if !slices.EqualFunc(a.Outputs, all.Outputs, sameShape) {
-		return nil, mismatch
-	}
-	if own.Version != s.Version {
-		a.Notes = append(a.Notes, fmt.Sprint("used release ", own.Version))
-	}
-	for _, note := range a.Notes {
-		all.Notes = append(all.Notes, "node "+node+": "+note)
-	}
-	all.Cut, all.Strangers = all.Cut+a.Cut, all.Strangers+a.Strangers
-	return a.Outputs, nil
 }
 
 // moveRow moves the first row of one tensor to the end of another.
@@ -188,5 +166,37 @@ func moveRow(to, from *task.Tensor) {
 		to.Flags, from.Flags = append(to.Flags, from.Flags[:n]...), from.Flags[n:]
 	default:
 		to.Numbers, from.Numbers = append(to.Numbers, from.Numbers[:n]...), from.Numbers[n:]
+	}
+}
+
+// used returns the routes that have scored rows.
+func (r *shopRouter) used() []*route {
+	return slices.DeleteFunc(slices.Clone(r.routes), func(to *route) bool { return to.rows == 0 })
+}
+
+// printSummary says why rows did not reach their shop's node, and how many rows each model scored.
+func (r *shopRouter) printSummary(w io.Writer) {
+	for _, to := range r.routes {
+		if to.diverted > 0 {
+			fmt.Fprintf(w, "warning: %s scored with the federated model and not logged, such as %s\n",
+				rowCount(to.diverted), to.example)
+		}
+	}
+	var sources []string
+	rows := map[string]int{}
+	nodes := map[string][]string{}
+	for _, to := range r.used() {
+		source := to.scorer.source
+		if rows[source] == 0 {
+			sources = append(sources, source)
+		}
+		rows[source] += to.rows
+		if !slices.Contains(nodes[source], to.node) {
+			nodes[source] = append(nodes[source], to.node)
+		}
+	}
+	for _, source := range sources {
+		fmt.Fprintf(w, "scored %s with %s, on %s\n", rowCount(rows[source]), source,
+			joinFirst(nodes[source]))
 	}
 }
