@@ -116,7 +116,7 @@ groups:
         expr: max by (severity) (choir_coordinator_concerns{kind="baseline"}) > 0
         for: 15m
         annotations:
-          summary: A model is not clearly better than its baseline, or was evaluated on too few rows
+          summary: A model is worse or not clearly better than its baseline, or was evaluated on too few rows
           description: Run choir status to see the model, its baseline and the fix. Nodes still serve the model.
 
       - alert: ChoirColumnDrifts

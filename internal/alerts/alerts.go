@@ -21,6 +21,8 @@ type Alert struct {
 	Model string `json:"model,omitempty"`
 	Text  string `json:"text"`
 	Fix   string `json:"fix,omitempty"` // empty if Text includes the fix
+	// Critical is true for a model that is clearly worse than its baseline.
+	Critical bool `json:"critical,omitempty"`
 	// FixParts is Fix with its commands as values. It is empty unless WithFix has set it.
 	FixParts advice.Text `json:"fix_parts,omitempty"`
 }

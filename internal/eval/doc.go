@@ -30,6 +30,8 @@
 //   - A node rejects a release at 3 standard errors. While an earlier rejection is in force, 1 is
 //     enough (node/internal/acceptance).
 //   - `choir try` selects a node's local model at 1 standard error (cmd/choir/internal/workflow/tryout).
+//   - An alert is critical if a model trails its baseline by 4.5 standard errors and by 10 %
+//     (internal/eval/scorecard). Reports hold only means, so it uses [CompareMeans].
 //
 // Other decisions use other significance tests:
 //

@@ -48,6 +48,7 @@ func (c *Assessments) of(
 		}
 		maphash.WriteComparable(&h, [...]string{n.Node, n.Condition.Metric})
 		maphash.WriteComparable(&h, figures)
+		maphash.WriteComparable(&h, n.Since)
 		maphash.WriteComparable(&h, n.Condition.Events)
 		baselines := slices.Concat(n.Condition.Popularity, n.Condition.BuyAgain)
 		for _, card := range n.Condition.Cards {

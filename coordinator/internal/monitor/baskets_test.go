@@ -50,6 +50,9 @@ func TestBasketAlerts(t *testing.T) {
 			Columns: []review.Column{{Name: "item", LeftOutRows: c.newItems}}}
 		for _, alert := range Assess(w.Facts).Overview.Concerns {
 			got += alert.Text + "; " + alert.Cure
+			if alert.Critical != strings.Contains(alert.Text, "clearly worse") {
+				t.Errorf("wrong severity: %v", alert)
+			}
 		}
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: %s", c, got)

@@ -55,7 +55,7 @@ func (a *assessor) checkMasked(v *modelView) {
 	}
 	v.Live, v.LiveRelease, v.Blind = metricOf(v.release), v.Release, measuredByRuns
 	v.Live.Millionths = e.Figures(v.release.Task())[0]
-	v.LiveRows, v.LiveNodes = uint64(e.Examples), uint32(e.Nodes)
+	v.LiveRows, v.LiveNodes, v.lastRun = uint64(e.Examples), uint32(e.Nodes), e
 	rerun := v.release // so that the run's verdict needs as many rows as a release's
 	rerun.Variants = []state.Variant{{Evaluation: e}}
 	standing := a.State.Standing(rerun)

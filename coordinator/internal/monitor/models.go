@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
@@ -32,12 +33,18 @@ type modelView struct {
 	// count for each reason.
 	unreported   reasonCounts
 	degradations []livequality.Degradation
+	failure      *livequality.Failure
 	logs         logFindings
+	// measured is the newest release that nodes have measured recently. Unlike LiveRelease, it may be
+	// one that a rollback has replaced.
+	measured uint64
+	// lastRun is the evaluation behind a masked job's Live fields.
+	lastRun state.Evaluation
 }
 
 // isUnmeasured reports whether the model has live metrics only for earlier releases, and none yet
 // for its current release.
-func (v *modelView) isUnmeasured() bool { return v.LiveRelease > 0 && v.LiveRelease < v.Release }
+func (v *modelView) isUnmeasured() bool { return v.measured > 0 && v.measured < v.Release }
 
 // models returns an overview of each model that has a release or an unfinished job, and raises the
 // alerts for these models.
@@ -150,10 +157,7 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 		}
 		// The NDCG of next baskets must not be mixed with that of events or of a sequence model.
 		if v != nil && len(m.Days) > 0 && livequality.LogOf(m) == v.release.Log() {
-			v.series = append(v.series, livequality.NodeReport{Node: n.Name, Condition: m})
-			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {
-				v.LiveRelease = max(v.LiveRelease, m.Release)
-			}
+			a.addReport(v, n.Name, m)
 		}
 	}
 	for _, u := range n.Uptake {
@@ -184,6 +188,32 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 	}
 }
 
+// addReport adds a node's report, which has at least one point, to a model's live metrics. After a
+// rollback, the points of the replaced releases do not describe what is served.
+func (a *assessor) addReport(v *modelView, node string, m *choirv1.ModelCondition) {
+	report := livequality.NodeReport{Node: node, Condition: m}
+	last, version := m.Days[len(m.Days)-1], m.Release
+	if v.release.From > 0 {
+		r, ok := a.State.Release(v.Model, version)
+		switch {
+		case version == v.Release || version == 0: // 0 is unknown
+			// The last point measured this release, even if the node's clock is behind.
+			report.Since = min(last, livequality.DayOf(time.UnixMilli(v.ReleasedMs))+1)
+		case ok && r.Variants[0].Blob == v.release.Variants[0].Blob:
+			report.Since, version = last, v.Release
+		default:
+			report.Since = last + 1
+		}
+	}
+	v.series = append(v.series, report)
+	if a.isRecent(last) && version <= v.Release {
+		v.measured = max(v.measured, version)
+		if report.Since <= last {
+			v.LiveRelease = max(v.LiveRelease, version)
+		}
+	}
+}
+
 // isRecent reports whether a node's report from the given day is recent enough to be used. It
 // rejects a report that is dated later than tomorrow. Such a report comes from a node whose clock
 // is ahead, and would count as recent for too long.
@@ -205,9 +235,11 @@ func (a *assessor) addLiveQuality(v *modelView) {
 	rare := v.Standing.GetMetric().GetKey() == scorecard.CrossEntropy
 	found := a.Assessments.of(v.Model, metricOf(v.release), rare, livequality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
-	v.LiveBaselines, v.LiveScorecard = found.Baselines, found.Scorecard
+	v.LiveBaselines, v.LiveScorecard, v.failure = found.Baselines, found.Scorecard, found.Failure
 	v.Curve, v.degradations, v.Blind = found.Curve, found.Degradations, v.unreported.String()
-	if v.Live == nil && v.Blind == "" {
+	if v.Live == nil && v.isUnmeasured() {
+		v.Blind = "no node has reported metrics since the rollback"
+	} else if v.Live == nil && v.Blind == "" {
 		v.Blind = "no node that serves the model reports metrics"
 	}
 	if len(v.Curve) > 0 {
@@ -246,7 +278,7 @@ func (a *assessor) addDegradation(v *modelView, degradation livequality.Degradat
 	}
 	fix := advice.New("check the nodes' exports; if the cause is concept drift, ", retrainHint(v.job))
 	if v.isUnmeasured() {
-		c.Text += fmt.Sprintf(" (release %d)", v.LiveRelease)
+		c.Text += fmt.Sprintf(" (release %d)", v.measured)
 		fix = advice.New("check the nodes' exports; new rows will show whether release ", v.Release,
 			" performs better; nodes report one value per day (UTC), so this alert stays until they ",
 			"have measured it on a later day's rows")

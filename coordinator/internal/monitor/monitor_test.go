@@ -333,6 +333,9 @@ func TestAlerts(t *testing.T) {
 			w.validated(810_000, 40)
 		},
 		"warning baseline: *not clearly better*live rows": func(w *world) { w.guess(100) },
+		"critical baseline: *clearly worse*of node n3: AUC 0.150, baseline 0.500 → ask": func(w *world) {
+			w.reportOnly(3, 1, .15)
+		},
 		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) {
 			degradation(w.Nodes[3])
 		},

@@ -163,7 +163,17 @@ func roundProgress(j *state.Job) string {
 	return text
 }
 
-// resultTiles shows the job's last release, and its current or next run.
+// rollbackAfter returns the served release if only rollbacks have followed a job's release.
+func rollbackAfter(s *state.State, model string, version uint64) (state.Release, bool) {
+	trained := slices.ContainsFunc(s.Releases[model], func(r state.Release) bool {
+		return r.Version > version && r.From == 0 && r.Withheld() == ""
+	})
+	r, ok := s.Newest(model)
+	return r, ok && !trained && r.From > 0 && r.Version > version && version > 0 && r.Recalled == 0
+}
+
+// resultTiles shows the job's last release or the rollback that replaced it, and the job's current
+// or next run.
 func resultTiles(s *state.State, j *state.Job, spec *choirv1.JobSpec, all []runs.Run) []theme.Fact {
 	tiles := []theme.Fact{{Name: "Release"}}
 	if version, _ := s.Result(j); version > 0 {
@@ -172,6 +182,13 @@ func resultTiles(s *state.State, j *state.Job, spec *choirv1.JobSpec, all []runs
 		if i := slices.IndexFunc(all, func(r runs.Run) bool { return r.Release == version }); i >= 0 {
 			tiles[0].Note = fmt.Sprint("from run ", all[i].Number)
 			tiles = append(tiles, metricTile(all[i]))
+		}
+		if r, ok := rollbackAfter(s, spec.Model, version); ok {
+			metric, baseline, source := releaseStanding(s, r).Headline.Cells()
+			tiles = []theme.Fact{{Name: "Release", Value: fmt.Sprint(r.Version),
+				Note: fmt.Sprint("rollback to release ", r.From),
+				Link: fmt.Sprintf("/releases/%s/%d", spec.Model, r.Version)},
+				{Name: "Metric", Value: metric, Note: source}, {Name: "Baseline", Value: baseline}}
 		}
 	}
 	if day, minute, rests := strings.Cut(nextRunOf(j), " "); rests {

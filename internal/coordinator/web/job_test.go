@@ -41,3 +41,18 @@ func TestAHaltedJobOffersNoCommandToResume(t *testing.T) {
 		never(t, page(t, s, target), "job resume")
 	}
 }
+
+func TestJobPagesShowARollback(t *testing.T) {
+	s := site(t)
+	first := s.state.Releases["shop"][0]
+	second, again := first, first
+	second.Version = 2
+	again.Version, again.From = 3, 1
+	s.state.Releases["shop"] = []state.Release{first, second, again}
+	s.state.Jobs["purchase"].Release = 2
+	want(t, page(t, s, "/jobs/purchase"), `"/releases/shop/3"`, "rollback to release 1", "AUC 0.912")
+	want(t, page(t, s, "/jobs"), ">shop 3<")
+
+	s.state.Jobs["purchase"].Release = 1 // the rollback replaced another job's release
+	never(t, page(t, s, "/jobs/purchase"), "/releases/shop/3")
+}

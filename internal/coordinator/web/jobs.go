@@ -35,6 +35,9 @@ func jobs(r *http.Request, s *state.State) (view, error) {
 		row := jobRow{Name: name, State: j.Shown(), Model: spec.Model, NextRun: nextRunOf(j),
 			Latest: runs.Of(s.RunStatuses(j, 1))[0]}
 		row.Release, _ = s.Result(j)
+		if r, ok := rollbackAfter(s, spec.Model, row.Release); ok {
+			row.Release = r.Version
+		}
 		if notice := noticeOf(s, j); row.Latest.Reason == "" || j.Halted != "" ||
 			!strings.Contains(notice.String(), row.Latest.Reason) {
 			row.Notice = shorten(notice)

@@ -16,6 +16,9 @@ import (
 type NodeReport struct {
 	Node      string
 	Condition *choirv1.ModelCondition
+	// Since is the first day that measured the served model after a rollback, and otherwise 0.
+	// Earlier days count only for the curve and for degradations.
+	Since uint32
 }
 
 // Assessment summarises a model's live metric across all nodes.
@@ -31,6 +34,7 @@ type Assessment struct {
 	Baselines []*choirv1.Figure
 	// Scorecard covers those rows of Live for which nodes report a baseline. It may be nil.
 	Scorecard *choirv1.Scorecard
+	Failure   *Failure // nil unless the model is clearly worse than its baseline somewhere
 }
 
 // Degradation is a drop in model quality that raises an alert.
@@ -47,7 +51,8 @@ const (
 	// RecentDays is the number of days for which a node's latest reported metric is considered
 	// current. It is long enough for nodes that import new rows only once a week.
 	RecentDays = 9
-	liveDays   = 3
+	// LiveDays is the number of newest days that the live metric covers.
+	LiveDays = 3
 )
 
 // Assess combines the nodes' daily values of a live metric, and detects drops in model quality. If
@@ -68,29 +73,34 @@ func Assess(
 	if len(recent) == 0 {
 		return a
 	}
-	var live Score
-	var cards fleetCards
-	newest := a.Curve[len(a.Curve)-1].Day
-	for _, s := range recent {
-		before := live.Rows
-		for _, f := range s.newest(liveDays) {
-			if f.day+liveDays > newest {
-				live = live.Plus(f.byRows())
-				cards.add(s, f, newest)
-			}
+	served := slices.DeleteFunc(slices.Clone(recent),
+		func(s series) bool { return s.last().day < s.since })
+	var newest uint32
+	for _, s := range served {
+		newest = max(newest, s.last().day)
+	}
+	var live liveRows
+	for _, s := range served {
+		points := s.live(newest)
+		for _, p := range points {
+			live.add(s, p, newest)
 		}
-		if live.Rows > before {
+		if len(points) > 0 {
 			a.Nodes++
 		}
 	}
-	value := *live.Value(metric.Key)
-	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
-		Millionths: int64(math.Round(min(value, 1e12) * 1e6))}
-	if log := recent[0].log; log != nil {
-		a.Baselines = live.baselines(log)
+	value := live.score.Value(metric.Key)
+	a.Degradations = detectDegradations(metric, recent, value)
+	if value == nil {
+		return a
 	}
-	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, value)
-	a.Scorecard = cards.message(metric.Key, rareClasses)
+	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
+		Millionths: int64(math.Round(min(*value, 1e12) * 1e6))}
+	if log := recent[0].log; log != nil {
+		a.Baselines = live.score.baselines(log)
+	}
+	a.Rows, a.Scorecard = uint64(live.score.Rows), live.cards.message(metric.Key, rareClasses)
+	a.Failure = findFailure(metric.Key, rareClasses, served, &live)
 	return a
 }
 
@@ -99,6 +109,7 @@ type series struct {
 	node   string
 	report *choirv1.ModelCondition
 	points []point
+	since  uint32         // see NodeReport
 	log    *scorecard.Log // see LogOf
 	// baselines[i] is the node's usual level of the metric: the median of its daily values,
 	// excluding the latest spans[i] values. It is on a scale where higher is worse.
@@ -113,7 +124,14 @@ type point struct {
 
 func (s series) last() point { return s.points[len(s.points)-1] }
 
-func (s series) newest(n int) []point { return s.points[max(len(s.points)-n, 0):] }
+// live returns the served model's points in the LiveDays that end with the day `newest`.
+func (s series) live(newest uint32) []point {
+	first := len(s.points)
+	for first > 0 && s.points[first-1].day+LiveDays > newest && s.points[first-1].day >= s.since {
+		first--
+	}
+	return s.points[first:]
+}
 
 // newSeries builds a series from a node's report. The series is empty if the report is about a
 // different metric. Values dated later than tomorrow are skipped, because the node's clock must be
@@ -124,7 +142,7 @@ func newSeries(n NodeReport, key string, today uint32) series {
 		return series{}
 	}
 	s := series{node: n.Node, report: m, points: make([]point, 0, len(m.GetDays())),
-		log: LogOf(m)}
+		since: n.Since, log: LogOf(m)}
 	for i, day := range m.GetDays() {
 		value := float64(m.Values[i])
 		score := NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i]))
@@ -163,8 +181,8 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 }
 
 // detectDegradations first tests whether the metric has worsened across all nodes together. If it
-// has not, each node is tested individually.
-func detectDegradations(metric *choirv1.Figure, recent []series, live float64) []Degradation {
+// has not, each node is tested individually. `live` may be nil.
+func detectDegradations(metric *choirv1.Figure, recent []series, live *float64) []Degradation {
 	text := func(before, now float64) string {
 		verb := "fallen"
 		if metric.Lower {
@@ -181,8 +199,8 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 			// The alert is displayed next to the current live metric. If that metric is worse than
 			// the value that testFleet found, quote it in the alert, so that users see the same
 			// number in both places.
-			if badness(metric.Key, live) > c.baseline+c.last {
-				now = live
+			if live != nil && badness(metric.Key, *live) > c.baseline+c.last {
+				now = *live
 			}
 			return []Degradation{{Nodes: t.affected(c), Fleet: true, Text: text(c.baseline, now)}}
 		}

@@ -82,7 +82,8 @@ func (w world) play(
 	rng := rand.New(rand.NewPCG(seed, 1))
 	told, pending := make([]NodeReport, nodes), make([]Score, nodes)
 	for i := range told {
-		told[i] = NodeReport{fmt.Sprint(i), &choirv1.ModelCondition{Metric: w.metric.Key}}
+		told[i] = NodeReport{Node: fmt.Sprint(i),
+			Condition: &choirv1.ModelCondition{Metric: w.metric.Key}}
 	}
 	for day := range days {
 		for i := range told {
@@ -156,7 +157,7 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 			AddCard(m, s.card(pairs{{value}, {.5}}...).Card, false)
 		}
 		return Assess(&choirv1.Figure{Key: "auc", Title: "AUC"}, false, today,
-			[]NodeReport{{"a", m}, {"old", nil}})
+			[]NodeReport{{Node: "a", Condition: m}, {Node: "old"}})
 	}
 	a := assess(.5112, 103)
 	if a.Degradations != nil || a.Scorecard.Verdict != "not_better" ||

@@ -11,7 +11,7 @@ import (
 )
 
 // MaxCards is the number of newest points that have a card.
-const MaxCards = liveDays
+const MaxCards = LiveDays
 
 // KindOf returns the kind of label whose primary metric has the given key.
 func KindOf(metric string) schemas.Kind {
@@ -70,7 +70,7 @@ func cardOn(day uint32, all []*choirv1.LiveCard) *choirv1.LiveCard {
 
 // fleetCards sums the nodes' cards for each of the newest days.
 type fleetCards struct {
-	days          [liveDays]scorecard.Live
+	days          [LiveDays]scorecard.Live
 	offsetRemoved bool
 	uncovered     int64 // rows without a card
 }
@@ -87,7 +87,7 @@ func (f *fleetCards) add(s series, p point, newest uint32) {
 		all = append(all, scorecard.Pair{additive, float64(c.Second[i])})
 	}
 	f.offsetRemoved = f.offsetRemoved || c.OffsetRemoved
-	day := &f.days[liveDays-1-(newest-p.day)]
+	day := &f.days[LiveDays-1-(newest-p.day)]
 	*day = scorecard.SumLive(*day, p.card(all...))
 	// Nodes have the same periods, so these do not add up.
 	day.Folds = max(day.Folds, int64(cmp.Or(c.GetFewPeriods(), scorecard.MinLivePeriods)))

@@ -25,7 +25,7 @@ func report(metric string, rows int64, weight float64, days ...pairs) NodeReport
 			AddCard(m, s.card(all...).Card, false)
 		}
 	}
-	return NodeReport{"a", sanitizeModel(m)}
+	return NodeReport{Node: "a", Condition: sanitizeModel(m)}
 }
 
 func scorecardOf(rare bool, nodes ...NodeReport) *choirv1.Scorecard {

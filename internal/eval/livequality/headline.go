@@ -29,6 +29,8 @@ type Headline struct {
 	Baseline     float64           `json:"baseline"`
 	BaselineName string            `json:"baseline_name"`
 	Verdict      scorecard.Verdict `json:"verdict"`
+	// Worse is true if the model is clearly worse than the baseline. Verdict is then NotBetter.
+	Worse bool `json:"clearly_worse,omitempty"`
 	// These are set only for a rare boolean label.
 	AveragePrecision  float64 `json:"average_precision,omitempty"`
 	BaselinePrecision float64 `json:"baseline_precision,omitempty"`
@@ -90,6 +92,9 @@ func (h Headline) String() string {
 			format.Count(h.Rows, unit), OwnerDays)
 	default:
 		text += ", on this node's held-out validation " + unit + "s"
+	}
+	if h.Worse {
+		return text + ": clearly worse than the baseline"
 	}
 	return text + map[scorecard.Verdict]string{scorecard.Better: ": better than the baseline",
 		scorecard.NotBetter:  ": not clearly better than the baseline",

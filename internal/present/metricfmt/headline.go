@@ -100,7 +100,13 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	log := scorecard.LogOfFigures(m.LiveBaselines)
 	if log != nil && scorecard.IsBelowBaseline(*h.Value, *h.Baseline, int64(m.LiveRows)) {
 		h.Verdict, h.fix = scorecard.NotBetter, log.BelowBaselineFix
-		h.reason = reasons.New(reasons.BelowBaseline, h.BaselineName, "live "+log.Unit+"s").String()
+		code := reasons.AtBaseline
+		r := scorecard.Result{Metric: h.Metric, Model: *h.Value, Baseline: *h.Baseline,
+			Weight: float64(m.LiveRows)}
+		if r.ClearlyWorse() {
+			code = reasons.BelowBaseline
+		}
+		h.reason = reasons.New(code, h.BaselineName, "live "+log.Unit+"s").String()
 	}
 	if c := m.LiveScorecard; c != nil {
 		h = cardResult(c, baselineName(c), rows)
@@ -145,6 +151,9 @@ func backtestResult(t *choirv1.Backtest, log *scorecard.Log) Headline {
 
 // Title names the metric and its rows, as in "AUC on validation rows".
 func (h *Headline) Title() string { return h.title + " " + h.where }
+
+// Where names the rows, as in "on validation rows".
+func (h *Headline) Where() string { return h.where }
 
 // Cells returns the metric with its title, the baseline and the source.
 func (h *Headline) Cells() (metric, baseline, source string) {

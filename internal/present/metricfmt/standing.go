@@ -21,6 +21,7 @@ type Standing struct {
 	Headline *Headline `json:"headline,omitempty"`
 
 	details []string
+	below   bool // whether a baseline clearly leads on a slice of the validation baskets
 }
 
 // baselineView is the comparison on validation rows.
@@ -118,7 +119,7 @@ func validationStanding(s *choirv1.Standing) Standing {
 	case s.GetPublic():
 		b.Split = "public"
 	}
-	return Standing{Baseline: b, Baskets: baskets}
+	return Standing{Baseline: b, Baskets: baskets, below: why.Is(reasons.BelowBaseline)}
 }
 
 func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
@@ -182,6 +183,12 @@ func (s Standing) Warning() (text, fix string) {
 		return "", ""
 	}
 	return s.Headline.reason, s.Headline.fix
+}
+
+// IsBelowOnASlice reports whether Warning says that a recommender is clearly worse than a baseline
+// on its validation rows.
+func (s Standing) IsBelowOnASlice() bool {
+	return s.below && s.Headline.VerdictSource == "validation"
 }
 
 // Details returns the results from all sources, with their baselines.

@@ -29,6 +29,8 @@ type Basis struct {
 	// Release is the version number of the release. It is 0 if the release was downloaded by an
 	// older choir binary, which did not save the number.
 	Release uint64 `json:"release,omitempty"`
+	// Rollback is true if the release restores the model of an earlier one.
+	Rollback bool `json:"rollback,omitempty"`
 
 	// The `since` field is an optional range of rows that overrides both the training range and the
 	// validation range. Only ForPersonalModel sets it.
@@ -39,7 +41,8 @@ type Basis struct {
 // returns an error if the range of training or validation rows is invalid.
 func BasisOf(r *choirv1.Release) (Basis, error) {
 	b := Basis{Train: review.WindowOf(r.TrainWindow), Validation: review.WindowOf(r.JudgeWindow),
-		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain}
+		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain,
+		Rollback: r.From > 0}
 	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 

@@ -251,8 +251,10 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 		}
 		sheet.AddMisses(unlisted)
 		if c := sheet.Card(); c.Weight > 0 {
-			lines[i] = livequality.NewHeadline(livequality.SourceValidation, kind, c.Message(kind,
-				scorecard.HasRareClasses(kind, known.Counts()), scorecard.ValidationConfidence))
+			rare := scorecard.HasRareClasses(kind, known.Counts())
+			lines[i] = livequality.NewHeadline(livequality.SourceValidation, kind,
+				c.Message(kind, rare, scorecard.ValidationConfidence))
+			lines[i].Worse = c.ClearlyWorse(kind, rare)
 		}
 	}
 	return Result{Metric: s.Task.Figures()[0].Title, Federated: values[0], Personal: values[1],

@@ -46,7 +46,7 @@ func (w Result) Headline() *livequality.Headline {
 	case w.Federated == nil:
 		return nil
 	case w.Baskets != nil:
-		return BasketHeadline(livequality.SourceValidation, w.Baskets)
+		return BasketHeadline(livequality.SourceValidation, w.Baskets, float64(w.Baskets.All.Count()))
 	case w.Personal != nil:
 		return w.PersonalLine
 	}
@@ -54,7 +54,8 @@ func (w Result) Headline() *livequality.Headline {
 }
 
 // BasketHeadline returns a recommender's result on all its cases, beside the stronger baseline.
-func BasketHeadline(source string, b *metricfmt.Baskets) *livequality.Headline {
+// `weight` is the number of independent cases.
+func BasketHeadline(source string, b *metricfmt.Baskets, weight float64) *livequality.Headline {
 	log := b.Log()
 	h := &livequality.Headline{Source: source, Rows: b.All.Count(), Metric: log.Figures[0].Key,
 		Baskets: log == scorecard.PurchaseLog, Events: log == scorecard.EventLog,
@@ -63,6 +64,8 @@ func BasketHeadline(source string, b *metricfmt.Baskets) *livequality.Headline {
 	if own := b.All.Own(); own != nil && *own > h.Baseline {
 		h.Baseline, h.BaselineName = *own, log.Own.Name
 	}
+	r := scorecard.Result{Metric: h.Metric, Model: h.Served, Baseline: h.Baseline, Weight: weight}
+	h.Worse = h.Verdict == scorecard.NotBetter && r.ClearlyWorse()
 	return h
 }
 

@@ -18,6 +18,10 @@ import (
 // askOperator ends the fixes that may need a change to the job.
 const askOperator = "; if you do not run the job yourself, ask the operator who invited this node"
 
+// changedRowsFix is the advice for a model that fails on new rows.
+const changedRowsFix = "check what has changed in the rows or their labels; if they are correct, " +
+	"the job must train on them"
+
 // Alerts returns the owner's alerts for a model. They must stay on the node. `validation` is the
 // model's result on the node's validation rows, and may be nil.
 func (w *Monitor) Alerts(name, table string, validation *livequality.Headline) []alerts.Alert {
@@ -49,17 +53,56 @@ func (w *Monitor) alertsOf(
 	for _, d := range drops {
 		all = append(all, alerts.Alert{Code: overview.Quality, Model: m.Model,
 			Text: "model " + m.Model + ": " + d.Text,
-			Fix: "check what has changed in the rows or their labels; if they are correct, the job " +
-				"must train on them" + askOperator})
+			Fix:  changedRowsFix + askOperator})
 	}
+	return append(all, w.baselineAlerts(h, m.Model, h.comparable(periods), validation)...)
+}
+
+// baselineAlerts returns an alert if the model does not beat its baseline, and otherwise none.
+func (w *Monitor) baselineAlerts(
+	h history, model string, periods []Period, validation *livequality.Headline,
+) []alerts.Alert {
+	a := alerts.Alert{Code: overview.Baseline, Model: model}
 	line, note := w.verdict(h, periods, validation)
-	if hasVerdict(line, scorecard.NotBetter) &&
-		!(h.Totals && metricfmt.KeepsUp(line.Served, line.Baseline)) {
-		all = append(all, alerts.Alert{Code: overview.Baseline, Model: m.Model,
-			Text: m.Model + ": " + line.String(),
-			Fix:  note + metricfmt.BaselineFix(line.Log(), line.Served < line.Baseline) + askOperator})
+	switch newest := w.newestFailure(h, periods); {
+	case newest != nil && (line == nil || !line.Worse):
+		a.Critical, a.Text = true, metricfmt.DescribeWorse(*newest, "on the newest live rows")
+		a.Fix = changedRowsFix
+	case !hasVerdict(line, scorecard.NotBetter),
+		h.Totals && metricfmt.KeepsUp(line.Served, line.Baseline):
+		return nil
+	default:
+		a.Critical, a.Text = line.Worse, line.String()
+		a.Fix = metricfmt.BaselineFix(line.Log(), line.Served < line.Baseline)
+		if line.Worse && line.Source == livequality.SourceLive && line.Log() == nil {
+			a.Fix = changedRowsFix
+		}
+		a.Fix = note + a.Fix
 	}
-	return all
+	a.Text, a.Fix = model+": "+a.Text, a.Fix+askOperator
+	return []alerts.Alert{a}
+}
+
+// newestFailure applies the coordinators' test to the newest days, so that a good month cannot hide
+// them. It returns nil unless the model is clearly worse than its baseline.
+func (w *Monitor) newestFailure(h history, periods []Period) *scorecard.Result {
+	if len(periods) == 0 {
+		return nil
+	}
+	last := periods[len(periods)-1].Day
+	periods = slices.DeleteFunc(slices.Clone(periods),
+		func(p Period) bool { return last.Sub(p.Day) >= livequality.LiveDays*day })
+	sum, days := sumByDay(periods)
+	if w.Now().Sub(last) >= livequality.RecentDays*day || !sum.Shared.Sufficient() {
+		return nil
+	}
+	if !h.Baskets {
+		return scorecard.LiveWorse(livequality.KindOf(h.Metric), sum.Cards.RareClasses, days)
+	}
+	if line := h.record(periods).Headline; line.Worse {
+		return &scorecard.Result{Metric: line.Metric, Model: line.Served, Baseline: line.Baseline}
+	}
+	return nil
 }
 
 // driftAlerts returns one alert for each drifted or skewed column that is not a late input.
@@ -129,8 +172,7 @@ func (w *Monitor) verdict(
 ) (line *livequality.Headline, note string) {
 	for _, onlyCurrent := range []bool{true, false} {
 		line = h.record(slices.DeleteFunc(slices.Clone(periods), func(p Period) bool {
-			return w.Now().Sub(p.Day) > laterDays*day || onlyCurrent && p.Release != h.Release ||
-				p.Cards.Served.Weight == 0 && p.Baskets.Count == 0
+			return w.Now().Sub(p.Day) > laterDays*day || onlyCurrent && p.Release != h.Release
 		})).Headline
 		if hasVerdict(line, scorecard.Better, scorecard.NotBetter) {
 			line.Logged = h.Log.InUse

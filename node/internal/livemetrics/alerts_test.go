@@ -69,3 +69,28 @@ func TestAlertsOfAModel(t *testing.T) {
 		}
 	}
 }
+
+func TestClearlyWorseIsCriticalUntilARollback(t *testing.T) {
+	for want, aucs := range map[string][]float64{
+		"days: clearly worse than the baseline":      {.15, .15},
+		"clearly worse than its baseline on the new": append(slices.Repeat([]float64{.8}, 20), .15),
+	} {
+		h := withheldHistory(dayOf(time.Now()), aucs)
+		w := &Monitor{Deps: Deps{Now: time.Now}}
+		all := w.baselineAlerts(h, "m", h.comparable(h.Periods), nil)
+		if len(all) != 1 || !all[0].Critical || !strings.Contains(all[0].Text, want) ||
+			!strings.Contains(all[0].Text, "AUC 0.150") {
+			t.Errorf("want %q: %+v", want, all)
+		}
+		h.Release, h.Rollback = 2, 2
+		w.byModel = map[string]history{"m": h}
+		for _, a := range w.Alerts("m", "t", nil) {
+			if a.Code == "baseline" {
+				t.Errorf("after a rollback: %+v", a)
+			}
+		}
+		if line := w.Headline("m"); line != nil {
+			t.Errorf("after a rollback: %s", line)
+		}
+	}
+}

@@ -92,23 +92,28 @@ func (w *Monitor) Record(name string) livequality.Record {
 
 // worstRecord returns the record of all periods, or that of the current release if only it fails.
 func (h history) worstRecord(periods []Period) livequality.Record {
-	periods = slices.DeleteFunc(periods,
-		func(p Period) bool { return p.Cards.Served.Weight == 0 && p.Baskets.Count == 0 })
+	periods = h.comparable(periods)
 	own := h.record(slices.DeleteFunc(slices.Clone(periods),
 		func(p Period) bool { return p.Release != h.Release }))
 	r := h.record(periods)
 	// Good earlier releases must not hide a bad one.
 	if own.Headline != nil && own.Headline.Verdict == scorecard.NotBetter &&
-		r.Headline.Verdict != scorecard.NotBetter {
+		(r.Headline.Verdict != scorecard.NotBetter || own.Headline.Worse) {
 		r = own
 	}
 	r.Current = own.Headline != nil
 	return r
 }
 
-func (h history) record(periods []Period) livequality.Record {
-	var sum Period
-	var days []scorecard.Live
+// comparable returns the periods that have a baseline, and that no rollback has made obsolete.
+func (h history) comparable(periods []Period) []Period {
+	return slices.DeleteFunc(slices.Clone(periods), func(p Period) bool {
+		return p.Release < h.Rollback || p.Cards.Served.Weight == 0 && p.Baskets.Count == 0
+	})
+}
+
+// sumByDay returns the sum of periods that are sorted by day, and the served card of each day.
+func sumByDay(periods []Period) (sum Period, days []scorecard.Live) {
 	for i, p := range periods {
 		sum = sum.plus(p)
 		if i == 0 || !p.Day.Equal(periods[i-1].Day) {
@@ -116,16 +121,24 @@ func (h history) record(periods []Period) livequality.Record {
 		}
 		days[len(days)-1] = scorecard.SumLive(days[len(days)-1], p.Cards.Served)
 	}
+	return sum, days
+}
+
+func (h history) record(periods []Period) livequality.Record {
+	sum, days := sumByDay(periods)
 	if !sum.Shared.Sufficient() {
 		return livequality.Record{}
 	}
 	if m := sum.Baskets.metrics(); m != nil {
-		return livequality.Record{Headline: acceptance.BasketHeadline(livequality.SourceLive, m)}
+		line := acceptance.BasketHeadline(livequality.SourceLive, m, sum.Shared.Weight)
+		return livequality.Record{Headline: line}
 	}
 	kind, c := livequality.KindOf(h.Metric), sum.Cards
 	line := livequality.NewHeadline(livequality.SourceLive, kind,
 		scorecard.LiveMessage(kind, c.RareClasses, days))
 	line.Rows = c.Served.Rows
+	line.Worse = line.Verdict == scorecard.NotBetter &&
+		c.Served.Result(kind, c.RareClasses).ClearlyWorse()
 	return livequality.Record{Headline: line, Served: c.Served.Card, Shared: c.Shared,
 		OverLocal: c.OverLocal}
 }

@@ -35,6 +35,8 @@ type history struct {
 	ReleaseMark examples.Mark `json:"learnt"`  // the Mark field when the current release arrived
 	Release     uint64        `json:"release"` // version of the release in use
 	Columns     []Columns     `json:"columns,omitempty"`
+	// Rollback is the newest release that was a rollback. Earlier releases give no headline.
+	Rollback uint64 `json:"rollback,omitempty"`
 	// Points holds the scores that may be sent to the coordinators, oldest first.
 	Points []point `json:"figures,omitempty"`
 	// Pending combines the scores of finished periods into one score. It holds that score until the
@@ -68,11 +70,11 @@ type history struct {
 func (h *history) saveKey() (o struct {
 	lastPoint                         int64
 	mark                              examples.Mark
-	release, withheld                 uint64
+	release, withheld, rollback       uint64
 	periods, points, columns, drifted int
 }) {
 	o.mark, o.release, o.periods, o.points = h.Mark, h.Release, len(h.Periods), len(h.Points)
-	o.columns, o.withheld = len(h.Columns), h.Withheld
+	o.columns, o.withheld, o.rollback = len(h.Columns), h.Withheld, h.Rollback
 	o.lastPoint, o.drifted = h.LastPointDay.Unix(), len(h.Log.Inputs.Late())
 	for _, of := range h.Columns {
 		for _, c := range of.Columns {

@@ -80,7 +80,7 @@ func (h history) loggedHeadline(now time.Time) *livequality.Headline {
 	}
 	line := of(h.Log.recent(now))
 	if line != nil {
-		line.Verdict = scorecard.TooFewRows
+		line.Verdict, line.Worse = scorecard.TooFewRows, false
 	}
 	return line
 }

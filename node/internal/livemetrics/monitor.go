@@ -359,6 +359,9 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		h.Release, h.ReleaseMark = version, h.Mark
 		h.dropOtherColumns(m.Schema)
 	}
+	if basis := w.Evaluator.Basis(name); basis.Rollback && basis.Release == version {
+		h.Rollback = version
+	}
 	h.setMetric(g.Task.Figures()[0], predictor.IsBaskets(m), schemas.IsEventLog(m.Schema))
 	h.Totals = schemas.HasTotals(m.Schema)
 	h.syncImports(imports)

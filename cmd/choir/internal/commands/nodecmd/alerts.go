@@ -35,7 +35,11 @@ func printAlerts(out io.Writer, all []node.Alert, reader advice.Context) {
 	}
 	fmt.Fprintf(out, "\n%s:\n", format.Count(len(all), "alert"))
 	for _, a := range all {
-		fmt.Fprintf(out, "%-11s %s\n", a.Code, a.Text)
+		text := a.Text
+		if a.Critical {
+			text = "critical: " + text
+		}
+		fmt.Fprintf(out, "%-11s %s\n", a.Code, text)
 		if a.Fix != "" {
 			fmt.Fprintf(out, "%11s fix: %s\n", "", a.Advice().In(reader))
 		}
