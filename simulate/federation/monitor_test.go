@@ -215,7 +215,7 @@ func TestAMaskedBasketJobIsMonitored(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.importBaskets(300, 4, 9000)
 		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, withMasks,
-			func(d *job.Description) { d.Recommend, d.Protocol = model.RecommendBaskets, 7 })})
+			func(d *job.Description) { d.Recommend, d.Protocol = model.RecommendBaskets, 5 })})
 		s.rests()
 		s.importBaskets(300, 4, 9020)
 		s.wantMonitored()
