@@ -107,7 +107,7 @@ func TestEventsBesideLocalModel(t *testing.T) {
 	withWebShop(t, func(t *testing.T, w *webShop) {
 		e := w.evaluate()
 		wantEventWords(t, e.String(), "newest events", "all events:", "next items:", "new items:",
-			"repeated items:", "purchases:", "recently viewed")
+			"purchases:", "recently viewed")
 		// The release was trained on this node alone, so it equals the local model.
 		for _, s := range e.Baskets.Slices() {
 			if s.Local == nil || *s.Local != s.Served {
@@ -115,7 +115,7 @@ func TestEventsBesideLocalModel(t *testing.T) {
 			}
 		}
 		wantEventWords(t, string(fedtest.Must(json.Marshal(e.Baskets))), `"all":{"events":`,
-			`"recently_viewed":`, `"repeated_items":`, `"verdict":"better"`)
+			`"recently_viewed":`, `"new_items":`, `"verdict":"better"`)
 	})
 }
 

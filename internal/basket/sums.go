@@ -36,8 +36,8 @@ const (
 // The Sums of an event log continue with three slices. Each is laid out like the one at SumShort,
 // which stays zero: the number of events, then the totals of the model and of the two baselines.
 const (
-	SumNext = SumsLen + iota*SliceLen
-	SumRepeat
+	SumNext   = SumsLen + iota*SliceLen
+	SumRepeat // zero, except in the stored evaluations of earlier versions
 	SumPurchase
 	EventSumsLen
 
@@ -68,11 +68,14 @@ func Sum(outcomes []Outcome) (e eval.Evaluation) {
 		if o.HasNew {
 			add(SumNew, 1, o.ServedNew, o.PopularNew)
 		}
-		for i, has := range [...]bool{o.Short, o.Next, o.Repeat, o.Purchase} {
+		addSlice := func(has bool, first int) {
 			if has {
-				add(SumShort+i*SliceLen, 1, o.Served, o.Popular, o.BuyAgain)
+				add(first, 1, o.Served, o.Popular, o.BuyAgain)
 			}
 		}
+		addSlice(o.Short, SumShort)
+		addSlice(o.Next, SumNext)
+		addSlice(o.Purchase, SumPurchase)
 	}
 	return e
 }

@@ -34,7 +34,8 @@
 // Other decisions use other significance tests:
 //
 //   - A verdict against a baseline or local training uses a confidence interval, such as
-//     [ClusteredInterval], which needs at least 5 clusters (internal/eval/scorecard).
+//     [ClusteredInterval], which needs at least 5 clusters. scorecard.Decide turns every test
+//     against a baseline into a verdict (internal/eval/scorecard).
 //   - A personal model chooses how to combine its parts with [Sample.MeanAboveZero]. It requires 2
 //     standard errors when it scales the residual trees, and 1.5 when it weights the local trees
 //     (internal/predict/personal).

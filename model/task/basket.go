@@ -42,6 +42,8 @@ func (t basketTask) Figures() []Figure {
 	}
 	others := slice("short", "short histories", basket.SumShort, whole)
 	if t.events {
+		// Coordinators store the values by position, so the repeated items keep their place. New
+		// evaluations have no such cases, which makes these values Unknown.
 		others = slices.Concat(slice("next", "next items", basket.SumNext, whole),
 			slice("repeat", "repeated items", basket.SumRepeat, whole),
 			slice("purchase", "purchases", basket.SumPurchase, whole))

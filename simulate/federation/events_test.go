@@ -122,7 +122,7 @@ func TestEventJob(t *testing.T) {
 		t.Errorf("plain metrics %q, masked %q", lines, masked)
 	}
 	if b.Verdict != scorecard.Better || b.New.Served < .7 || b.Purchases.Served < .9 ||
-		b.Repeated.Events == 0 || b.New.Events+b.Repeated.Events != b.Next.Events ||
+		b.New.Events == 0 || b.New.Events >= b.Next.Events ||
 		b.Next.Events+b.Purchases.Events != b.All.Events {
 		t.Errorf("verdict %s on %q", b.Verdict, lines)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -114,7 +115,7 @@ func (b *Metrics) setFrequencies(rows, groups []int64) {
 	if len(groups) == 0 {
 		groups = rows
 	}
-	b.RareGroups = min(total(groups)-groups[slices.Index(rows, slices.Max(rows))], b.Groups)
+	b.RareGroups = min(scorecard.RareGroups(rows, groups), b.Groups)
 }
 
 // ndcg returns the NDCG@10 in millionths, given how many of the rows had each of the top ranks.

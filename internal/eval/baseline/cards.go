@@ -92,8 +92,8 @@ func (b Metrics) WithCard(s *schemas.Schema, card, counts []int64, rows, minNode
 		labels = append(labels, float64(n))
 	}
 	c.Folds = min(int64(c.folds), b.Groups)
-	b.Scorecard = scorecardOf(
-		c.Message(kind, scorecard.HasRareClasses(kind, labels), scorecard.ValidationConfidence))
+	size := scorecard.SizeOf(kind, rows, b.Groups, b.RareGroups)
+	b.Scorecard = scorecardOf(c.Message(kind, scorecard.HasRareClasses(kind, labels), size))
 	b.Scorecard.OffsetRemoved = c.offsets > 0
 	return b
 }

@@ -1,6 +1,7 @@
 package baseline
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -12,14 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-const (
-	// A comparison needs minGroups independent rows. A classifier also needs minRareGroups of them
-	// outside the most frequent class.
-	minGroups, minRareGroups = 50, 10
-	// zScore is the lead that a model needs, in standard errors. It is 3 rather than 2, because the
-	// same rows selected the best round, and because groups differ in size.
-	zScore = 3
-)
+// zScore is the lead that a model needs over a pooled baseline, in standard errors. It is 3 rather
+// than 2, because the same rows selected the best round, and because groups differ in size.
+const zScore = 3
 
 // Compare compares a model with its baseline. `values` holds the model's metrics on the given
 // number of rows (see task.Values), and its first element must be known. It returns the metric that
@@ -33,40 +29,44 @@ func (b Metrics) Compare(
 	metrics := t.Figures()
 	own = figure(metrics[0], values[0])
 	if b.Groups == 0 {
-		if rows < minGroups {
-			return own, nil, reasons.New(reasons.TooFewEvaluated, format.Count(rows, "row"), minGroups)
+		if why := (scorecard.Size{Unit: "row", Groups: rows}).Shortage(); why != nil {
+			return own, nil, why
 		}
 		return own, nil, WhyUnknown(false)
 	}
 	base = figure(metrics[0], b.Metric)
-	unit, size := "row", format.Count(rows, "row")
+	size := scorecard.Size{Unit: "row", Groups: b.Groups, RareGroups: b.RareGroups,
+		Classifies: own.Key == "auc" || own.Key == "accuracy"}
+	count := format.Count(rows, "row")
 	if b.Groups < rows {
-		unit, size = "group", size+" in "+format.Count(b.Groups, "group")
+		size.Unit = "group"
+		count += " in " + format.Count(b.Groups, "group")
 	}
-	last := len(values) - 1
-	byMetric, byLoss := b.beatenBy(own.Key, float64(values[0])/1e6, float64(values[last])/1e6)
-	classifies, name, c := own.Key == "auc" || own.Key == "accuracy", Name(own.Key), b.Scorecard
+	name := Name(own.Key)
+	lead := scorecard.Level
+	c := b.Scorecard
 	if i := slices.IndexFunc(metrics, func(f task.Figure) bool { return f.Key == c.Metric }); i >= 0 {
 		own, base = figure(metrics[i], c.Model), figure(metrics[i], c.Baseline)
-		byMetric, byLoss = c.Verdict == string(scorecard.Better), false
+		lead = scorecard.Verdict(c.Verdict).Lead()
 		name = scorecard.Baseline(c.Strongest).Name(c.Metric)
 		if scorecard.Baseline(c.Strongest) != scorecard.Constant {
 			name = "the " + name + " forecast"
 		}
+	} else {
+		last := len(values) - 1
+		byMetric, byLoss := b.beatenBy(own.Key, float64(values[0])/1e6, float64(values[last])/1e6)
+		if byMetric || byLoss {
+			lead = scorecard.Ahead
+		}
+		if byLoss && !byMetric && size.Shortage() == nil {
+			own, base = figure(metrics[last], values[last]), figure(metrics[last], b.Loss)
+		}
 	}
-	switch {
-	case b.Groups < minGroups:
-		why = reasons.New(reasons.TooFewEvaluated, format.Count(b.Groups, unit), minGroups)
-	case classifies && b.RareGroups < minRareGroups:
-		why = reasons.New(reasons.TooFewEvaluated,
-			format.Count(b.RareGroups, unit)+" outside the most frequent class", minRareGroups)
-	case c.Verdict == string(scorecard.TooFewRows): // there are enough groups, so folds are days
-		why = reasons.New(reasons.TooFewPeriods, scorecard.MinGroups)
-	case byMetric:
-	case byLoss:
-		own, base = figure(metrics[last], values[last]), figure(metrics[last], b.Loss)
-	default:
-		why = reasons.New(reasons.AtBaseline, name, size)
+	switch scorecard.Decide(size, lead).Verdict {
+	case scorecard.NotBetter:
+		why = reasons.New(reasons.AtBaseline, name, count)
+	case scorecard.TooFewRows: // with enough groups, the folds are days
+		why = cmp.Or(size.Shortage(), reasons.New(reasons.TooFewPeriods, scorecard.MinGroups))
 	}
 	return own, base, why
 }

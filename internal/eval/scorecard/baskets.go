@@ -76,9 +76,6 @@ func (b *BasketBaseline) Of(outcomes []basket.Outcome) (own []basket.Outcome) {
 type Slice struct {
 	Key, Title string
 	Baselines  []*BasketBaseline
-	// ReportOnly is true if the slice must not decide a verdict, because its cases are selected by
-	// their outcome in a way that favours a baseline.
-	ReportOnly bool
 	// score returns a basket's NDCG, and whether the basket is in the slice.
 	score func(basket.Outcome) (float64, bool)
 	// sum indexes the model's total in basket.Sum. The baselines' totals follow it. The number of
@@ -128,10 +125,9 @@ func (s Slice) Totals(cases int64, sums []int64) (count int64, ndcg []int64) {
 	return count, all[s.sum:][:1+len(s.Baselines)]
 }
 
-// JointConfidence returns the level at which the intervals of all deciding slices hold together.
+// JointConfidence returns the level at which the intervals of all slices hold together.
 func JointConfidence(all []Slice) float64 {
-	deciding := slices.DeleteFunc(slices.Clone(all), func(s Slice) bool { return s.ReportOnly })
-	return 1 - (1-Confidence)/float64(len(deciding))
+	return 1 - (1-Confidence)/float64(len(all))
 }
 
 // Of returns the outcomes of the slice's baskets, with the slice's score as Served.

@@ -104,19 +104,28 @@ func (c Card) Summary(kind schemas.Kind, metric int, confidence float64) Summary
 	return s
 }
 
-// Message returns the comparison of a card that has metrics. See HasRareClasses for `rareClasses`.
-func (c Card) Message(kind schemas.Kind, rareClasses bool, confidence float64) *choirv1.Scorecard {
+// Message returns the comparison of a card of validation rows that has metrics. See HasRareClasses
+// for `rareClasses`.
+func (c Card) Message(kind schemas.Kind, rareClasses bool, size Size) *choirv1.Scorecard {
+	m, lead := c.compare(kind, rareClasses, ValidationConfidence)
+	m.Verdict = string(Decide(size, lead).Verdict)
+	return m
+}
+
+// compare returns a message without a verdict, and the lead according to the card's variances.
+func (c Card) compare(
+	kind schemas.Kind, rareClasses bool, confidence float64,
+) (*choirv1.Scorecard, Lead) {
 	s, second := c.Summary(kind, 0, confidence), c.Summary(kind, 1, confidence)
 	if rareClasses {
 		s = second
 	}
 	m := &choirv1.Scorecard{Metric: s.Metric.Key, Model: millionths(s.Model),
-		Baseline: millionths(s.Baseline), Strongest: uint32(s.Strongest),
-		Verdict: string(s.Gain.Verdict())}
+		Baseline: millionths(s.Baseline), Strongest: uint32(s.Strongest)}
 	if second.Metric.Key == AveragePrecision && IsRare(second.Baseline) {
 		m.AveragePrecision, m.BaselinePrecision = millionths(second.Model), millionths(second.Baseline)
 	}
-	return m
+	return m, s.Gain.Lead()
 }
 
 func millionths(x float64) int64 { return int64(math.Round(min(x, 1e12) * 1e6)) }

@@ -8,13 +8,16 @@
 //	served[node] = s.Score(test, scorecard.Served(release.Predictor(), personalModel))
 //	baselines[node] = s.ScoreBaselines(test, known)
 //	strongest, scores := scorecard.Strongest(s.Task, baselines)
-//	verdict := scorecard.Compare(s.Task, served, scores, origins).Verdict()
+//	gain := scorecard.Compare(s.Task, served, scores, origins)
+//	verdict := scorecard.Decide(origins.Size(), gain.Lead()).Verdict
 //
 // A node streams its rows through a [Sheet], whose [Card] has only sums:
 //
 //	sheet.Add(batch, served)      // on each node
 //	all = all.Plus(sheet.Card(0)) // on the leader
 //	summary := all.Summary(kind, metric, scorecard.Confidence)
+//
+// Every verdict comes from [Decide].
 //
 // To add a baseline, extend [BaselinesOf] and [Scorer.Baselines], or a [Log] for a model that
 // predicts from a node's log. A new kind of label also needs [CardFigures] and a rule in live.go. No

@@ -54,25 +54,17 @@ func (g *Gain) Interval() string {
 	return format.SignedMetric(*g.Low) + " to " + format.SignedMetric(*g.High)
 }
 
-// Verdict says whether a model beats its baseline. Scripts read these values.
-type Verdict string
-
-// The verdicts.
-const (
-	Better     Verdict = "better"
-	NotBetter  Verdict = "not_better"
-	TooFewRows Verdict = "too_few_rows"
-)
-
-// Verdict interprets a gain over the strongest baseline. g may be nil.
-func (g *Gain) Verdict() Verdict {
+// Lead interprets the confidence interval of a gain over the strongest baseline. g may be nil.
+func (g *Gain) Lead() Lead {
 	switch {
 	case g == nil || g.Low == nil:
-		return TooFewRows
+		return Undecided
 	case g.ClearlyAbove():
-		return Better
+		return Ahead
+	case g.ClearlyBelow():
+		return Behind
 	}
-	return NotBetter
+	return Level
 }
 
 // Compare returns the gain in the primary metric of one model (`with`) over another on the same

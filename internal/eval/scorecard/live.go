@@ -63,22 +63,29 @@ func LiveMessage(kind schemas.Kind, rareClasses bool, days []Live) *choirv1.Scor
 		return nil
 	}
 	all := SumLive(days...)
-	m, e := all.Message(kind, rareClasses && kind == schemas.Category, Confidence), all.evidence(kind)
+	m, byInterval := all.compare(kind, rareClasses && kind == schemas.Category, Confidence)
+	e := all.evidence(kind)
 	enough := e.farWorse || e.rows >= minLiveRows && all.Folds >= MinLivePeriods
 	fails := enough && !e.large && !days[len(days)-1].evidence(kind).significant
 	for i := 0; fails && len(days) > 1 && i < len(days); i++ {
 		rest := SumLive(slices.Concat(days[:i], days[i+1:])...).evidence(kind)
 		fails = !rest.large && !rest.significant
 	}
+	// A node's own card has variances. The daily test may wait longer than their confidence interval,
+	// but never contradicts it.
+	notAhead := byInterval == Level || byInterval == Behind
+	lead := Undecided
 	switch {
-	// A node's own card has variances, so its confidence interval must agree.
-	case e.significant && all.Folds >= MinLivePeriods && m.Verdict != string(NotBetter):
-		m.Verdict = string(Better)
-	case fails && (!e.significant || m.Verdict == string(NotBetter)):
-		m.Verdict = string(NotBetter)
-	default:
-		m.Verdict = string(TooFewRows)
+	case e.significant && all.Folds >= MinLivePeriods && !notAhead:
+		lead = Ahead
+	case fails && notAhead:
+		lead = byInterval
+	case fails && byInterval == Undecided && !e.significant:
+		lead = Level
 	}
+	// Live cards do not count groups. Nodes make them only from enough rows, and the test above has
+	// its own minimums.
+	m.Verdict = string(Decide(Size{Groups: MinVerdictGroups}, lead).Verdict)
 	return m
 }
 

@@ -53,16 +53,12 @@ var EventLog = &Log{Kind: basket.EventKind, Unit: "event", Rows: "events", Perso
 			Baselines: eventBaselines, sum: basket.SumNext + 1,
 			score: func(o basket.Outcome) (float64, bool) { return o.Served, o.Next }},
 		newItems("session"),
-		// Every case of this slice is a recently viewed item, so that baseline wins by construction.
-		{Key: "repeated_items", Title: "repeated items", Phrase: "repeated items", ReportOnly: true,
-			Baselines: eventBaselines, sum: basket.SumRepeat + 1,
-			score: func(o basket.Outcome) (float64, bool) { return o.Served, o.Repeat }},
 		{Key: "purchases", Title: "purchases", Phrase: "purchases",
 			Baselines: eventBaselines, sum: basket.SumPurchase + 1,
 			score: func(o basket.Outcome) (float64, bool) { return o.Served, o.Purchase }},
 	},
 	Figures: []task.Figure{{Key: "ndcg@10", Title: "NDCG@10"},
-		{Key: "new_ndcg@10", Title: "new items"}, {Key: "repeat_ndcg@10", Title: "repeated items"},
+		{Key: "new_ndcg@10", Title: "new items"},
 		{Key: "purchase_ndcg@10", Title: "purchases"}, {Key: "hr@10", Title: "HR@10"}},
 	AtBaselineFix: "check that a visitor's events share a session or a customer and that their " +
 		"times give their order, import more events, and train again",

@@ -18,7 +18,7 @@ func newItems(n int, served float64) []basket.Outcome {
 }
 
 func repeats(n int, served, recent float64) []basket.Outcome {
-	return slices.Repeat([]basket.Outcome{{Next: true, Repeat: true, Served: served, Popular: .1,
+	return slices.Repeat([]basket.Outcome{{Next: true, Served: served, Popular: .1,
 		BuyAgain: recent}}, n)
 }
 
@@ -53,8 +53,8 @@ func TestVerdictOnEvents(t *testing.T) {
 func TestEventSlicesWithoutCasesOfTheirOwnAreNotShown(t *testing.T) {
 	s := &schemas.Schema{Columns: []schemas.Column{{Name: "session", Session: true}}}
 	for want, outcomes := range map[string][]basket.Outcome{
-		"all_events":                               nil,
-		"all_events new_items repeated_items":      slices.Concat(newItems(3, .4), repeats(1, 0, 1)),
+		"all_events":           nil,
+		"all_events new_items": slices.Concat(newItems(3, .4), repeats(1, 0, 1)),
 		"all_events next_item new_items purchases": slices.Concat(newItems(3, .4), purchases(1, 1, 1)),
 	} {
 		var keys []string
@@ -75,8 +75,8 @@ func TestEventTotalsAgreeWithTheirOutcomes(t *testing.T) {
 	for i, value := range task.Values(log.Task(), &e) {
 		figures[log.Task().Figures()[i].Key] = value
 	}
-	want := []int64{600_000, 450_000, 500_000, 250_000, 750_000}
-	for i, prefix := range []string{"", "next_", "new_", "repeat_", "purchase_"} {
+	want := []int64{600_000, 450_000, 500_000, 750_000}
+	for i, prefix := range []string{"", "next_", "new_", "purchase_"} {
 		part := log.Slices[i]
 		count, ndcg := part.Totals(e.Examples, e.Sums)
 		got := []int64{figures[prefix+"ndcg@10"], ndcg[0] * basket.SumUnit / count,

@@ -26,6 +26,15 @@ type Origin struct {
 	Group  int32   // identifies the row's group among all nodes; unique for a row without one
 }
 
+// Size returns the size of the rows.
+func (o Origins) Size() Size {
+	c := NewSizeCounter(o.Schema)
+	for _, r := range o.Rows {
+		c.Add(r.Row, int(r.Group))
+	}
+	return c.Size()
+}
+
 // clusterings numbers the rows from 0 in several ways: by series, group, row owner and period.
 func (o Origins) clusterings() [][]int32 {
 	rows := o.Rows

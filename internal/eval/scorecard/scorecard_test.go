@@ -89,7 +89,7 @@ func TestCardsAgreeWithScoresOfRows(t *testing.T) {
 		margins := (*got.Gain.High - got.Gain.Value) / (*want.High - want.Value)
 		if math.Abs(got.Model-Combine(s.Task, served...).Primary()) > 1e-5 ||
 			math.Abs(got.Gain.Value-want.Value) > 1e-5 || margins < .75 || margins > 1.33 ||
-			got.Gain.Verdict() != Better || want.Verdict() != Better {
+			got.Gain.Lead() != Ahead || want.Lead() != Ahead {
 			t.Errorf("%s: the gain is %v (%s) from cards, and %v (%s) from rows", label, got.Gain,
 				got.Gain.Interval(), want, want.Interval())
 		}
@@ -110,7 +110,7 @@ func TestTheOffsetIsRemovedButDriftIsNot(t *testing.T) {
 		sheet := s.NewSheet(known)
 		sheet.Add(shop(mean), shared, offset.Remove(shared))
 		raw, shifted := sheet.Card(0).Summary(s.kind(), 0, .95), sheet.Card(1).Summary(s.kind(), 0, .95)
-		if raw.Gain.Verdict() != NotBetter || math.Abs(shifted.Model-want) > .15 {
+		if raw.Gain.Lead() != Behind || math.Abs(shifted.Model-want) > .15 {
 			t.Errorf("mean %v: RMSE %v, and %v without the offset", mean, raw.Model, shifted.Model)
 		}
 	}

@@ -15,8 +15,7 @@ type Baskets struct {
 	Next  BasketSlice `json:"next_item,omitzero"`     // only in an event log with purchases
 	New   BasketSlice `json:"new_items,omitzero"`     // items that are new to the customer or session
 	Short BasketSlice `json:"short_history,omitzero"` // see basket.ShortHistory
-	// Only an event log has these two.
-	Repeated  BasketSlice `json:"repeated_items,omitzero"`
+	// Only an event log has purchases.
 	Purchases BasketSlice `json:"purchases,omitzero"`
 
 	Verdict scorecard.Verdict `json:"verdict,omitempty"`
@@ -40,7 +39,8 @@ func BasketsOf(cases int64, sums []int64) *Baskets {
 	if cases <= 0 {
 		return nil
 	}
-	b, log := &Baskets{Verdict: scorecard.BasketSumsVerdict(cases, sums)}, scorecard.LogOfSums(sums)
+	b := &Baskets{Verdict: scorecard.SliceLeads(cases, sums).Decide().Verdict}
+	log := scorecard.LogOfSums(sums)
 	for i, to := range b.slicesOf(log) {
 		if part := log.Slices[i]; part.Shown(cases, sums) {
 			count, ndcg := part.Totals(cases, sums)
@@ -82,7 +82,7 @@ func (b *Baskets) Slices() []*BasketSlice { return b.slicesOf(b.Log()) }
 
 func (b *Baskets) slicesOf(log *scorecard.Log) []*BasketSlice {
 	if log == scorecard.EventLog {
-		return []*BasketSlice{&b.All, &b.Next, &b.New, &b.Repeated, &b.Purchases}
+		return []*BasketSlice{&b.All, &b.Next, &b.New, &b.Purchases}
 	}
 	return []*BasketSlice{&b.All, &b.New, &b.Short}
 }
@@ -98,11 +98,7 @@ func (b *Baskets) Lines(heading string) []string {
 	}
 	for i, part := range b.Log().Slices {
 		if s := b.Slices()[i]; s.Count() > 0 {
-			line := fmt.Sprintf("  %-16s %s", part.Phrase+":", s)
-			if part.ReportOnly {
-				line += "; not part of the verdict"
-			}
-			lines = append(lines, line)
+			lines = append(lines, fmt.Sprintf("  %-16s %s", part.Phrase+":", s))
 		}
 	}
 	return lines

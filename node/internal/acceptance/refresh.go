@@ -236,7 +236,12 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 		models = append(models, scorecard.CrossValidated(p, own))
 	}
 	unlisted, failed := from.Unlisted()
+	groups := schemas.NewGroupCounter(m.Schema)
+	size := scorecard.NewSizeCounter(m.Schema)
 	err = from.Validation(func(rows []schemas.Row, has [][]int32) {
+		for _, row := range rows {
+			size.Add(row, groups.Add(row))
+		}
 		b, err := from.ScoredBatch(rows, has)
 		failed = cmp.Or(failed, err)
 		for i, one := range models {
@@ -252,7 +257,7 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 		sheet.AddMisses(unlisted)
 		if c := sheet.Card(); c.Weight > 0 {
 			lines[i] = livequality.NewHeadline(livequality.SourceValidation, kind, c.Message(kind,
-				scorecard.HasRareClasses(kind, known.Counts()), scorecard.ValidationConfidence))
+				scorecard.HasRareClasses(kind, known.Counts()), size.Size()))
 		}
 	}
 	return Result{Metric: s.Task.Figures()[0].Title, Federated: values[0], Personal: values[1],

@@ -27,16 +27,14 @@ func (c *BasketCounts) String() string {
 // EventCounts holds the numbers of predictions that the metrics of an event log are means over.
 type EventCounts struct {
 	All       int64 `json:"all"`
-	New       int64 `json:"new"`      // next items that the session did not have yet
-	Repeated  int64 `json:"repeated"` // the other next items
+	New       int64 `json:"new"` // next items that the session did not have yet
 	Purchases int64 `json:"purchases"`
 }
 
 // String explains the metrics in one line.
 func (c *EventCounts) String() string {
 	return fmt.Sprintf("NDCG@10 covers %s predicted in real time: %d with an item new to the "+
-		"session, %d with a repeated item, and %s", format.Count(c.All, "event"), c.New, c.Repeated,
-		format.Count(c.Purchases, "purchase"))
+		"session, and %s", format.Count(c.All, "event"), c.New, format.Count(c.Purchases, "purchase"))
 }
 
 // Coverage says which baskets or events were scored. It returns "" if rows were scored.
@@ -63,7 +61,8 @@ func (r *Result) compareBaskets(schema *schemas.Schema) {
 	strongest := all[0].Strongest(served)
 	r.BaselineName = strongest.Name
 	r.GainOverBaseline = all[0].Compare(served, strongest.Of(served), scorecard.JointConfidence(all))
-	r.compared, r.AgainstBaseline = r.metrics[0], scorecard.BasketVerdict(served)
+	r.compared = r.metrics[0]
+	r.setDecision(scorecard.LeadsOf(served).Decide())
 }
 
 // summariseBaskets computes the metrics and returns their list. For an event log, it omits the
@@ -81,10 +80,8 @@ func (s *Scores) summariseBaskets(log *scorecard.Log) []task.Figure {
 	}
 	own := log.Own.Of(s.servedBaskets)
 	if log == scorecard.EventLog {
-		c := &EventCounts{e.Examples, count(basket.SumNew), count(basket.SumRepeat),
-			count(basket.SumPurchase)}
-		empty := map[string]bool{"new_ndcg@10": c.New == 0, "repeat_ndcg@10": c.Repeated == 0,
-			"purchase_ndcg@10": c.Purchases == 0}
+		c := &EventCounts{e.Examples, count(basket.SumNew), count(basket.SumPurchase)}
+		empty := map[string]bool{"new_ndcg@10": c.New == 0, "purchase_ndcg@10": c.Purchases == 0}
 		figures = slices.DeleteFunc(figures, func(f task.Figure) bool { return empty[f.Key] })
 		s.RecentlyViewed, s.Events = means(own), c
 	} else {

@@ -32,22 +32,26 @@ func (r *Result) Summary() string {
 		format.Count(r.Nodes, "node"))
 }
 
+func (r *Result) setDecision(d scorecard.Decision) {
+	r.AgainstBaseline = d.Verdict
+	r.worse = d.Worse
+}
+
 // Verdict says whether the served model beats the strongest baseline, and names that baseline.
 func (r *Result) Verdict() string {
-	g, better := r.GainOverBaseline, r.AgainstBaseline == scorecard.Better
+	g := r.GainOverBaseline
 	text := "is not significantly better than the baseline"
 	switch {
 	case r.AgainstBaseline == scorecard.TooFewRows:
 		return "There are too few rows to compare the served model with the baseline (" +
 			r.BaselineName + ")."
-	case r.Coverage() != "" && better:
-		text = "beats popularity, and is not clearly worse than a baseline"
-	case r.Coverage() != "":
-		text = "does not beat popularity, or is clearly worse than a baseline"
-	case better:
+	case r.AgainstBaseline == scorecard.Better:
 		text = "is better than the baseline"
-	case g.ClearlyBelow():
+	case r.worse:
 		text = "is worse than the baseline"
+	}
+	if r.Coverage() != "" && (r.worse || r.AgainstBaseline == scorecard.Better) {
+		text += " on at least one slice"
 	}
 	return fmt.Sprintf("The served model %s.\nIts gain in %s over %s is %v (95 %% confidence "+
 		"interval %s).", text, r.compared.Title, r.BaselineName, g, g.Interval())

@@ -32,6 +32,7 @@ type Result struct {
 	ComparedBy       string            `json:"compared_by"`
 	GainOverBaseline *scorecard.Gain   `json:"gain_over_trivial,omitempty"`
 	AgainstBaseline  scorecard.Verdict `json:"against_baseline"`
+	worse            bool              // see scorecard.Decision
 	// The following counts are totals for the whole replay, including the first training run.
 	Releases   int `json:"releases"`
 	Runs       int `json:"runs"`

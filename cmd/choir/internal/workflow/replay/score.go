@@ -127,7 +127,7 @@ func (p *Player) scoreRows(f *File, r *Result) error {
 	r.compared = asReported(g.Task.Figures()[0])
 	r.BaselineName = strongest.Name(r.compared.Key)
 	r.GainOverBaseline = scorecard.Compare(g.Task, total[servedModel].nodes, scores, origins)
-	r.AgainstBaseline = r.GainOverBaseline.Verdict()
+	r.setDecision(scorecard.Decide(origins.Size(), r.GainOverBaseline.Lead()))
 	return nil
 }
 

@@ -72,7 +72,7 @@ func TestEventsAreComparedInTheirOwnWords(t *testing.T) {
 	for _, s := range r.Slices {
 		counts = append(counts, s.Baskets)
 	}
-	if !slices.Equal(counts, []int{300, 240, 180, 60, 60}) || r.Rows.Train != 1440 ||
+	if !slices.Equal(counts, []int{300, 240, 180, 60}) || r.Rows.Train != 1440 ||
 		r.AgainstBaseline != scorecard.Better || !r.Hypothetical.Slices[2].wins() {
 		t.Errorf("%v: %s", counts, jsonOf(t, r.ForJSON()))
 	}
@@ -164,12 +164,12 @@ func TestPooledEventsKeepShopsApart(t *testing.T) {
 	}
 }
 
-func TestRepeatedItemsDecideNoVerdict(t *testing.T) {
+func TestRepeatedItemsHaveNoSlice(t *testing.T) {
 	outcomes := func(unseen, repeated float64) (all []basket.Outcome) {
 		for i := range 100 {
 			o := basket.Outcome{Customer: float64(i), Next: true, HasNew: true, Served: unseen,
 				ServedNew: unseen}
-			all = append(all, o, o, o, basket.Outcome{Customer: float64(i), Next: true, Repeat: true,
+			all = append(all, o, o, o, basket.Outcome{Customer: float64(i), Next: true,
 				Served: repeated, BuyAgain: .5})
 		}
 		return all
@@ -178,8 +178,8 @@ func TestRepeatedItemsDecideNoVerdict(t *testing.T) {
 	r.compareBaskets(&basketTrial{trial: trial{Config: eventConfig(t), nodes: make([]node, 1)},
 		shopLog: &eventLog{}, served: [][]basket.Outcome{outcomes(.6, .2)},
 		alone: [][]basket.Outcome{outcomes(.4, .3)}})
-	if last := r.Slices[len(r.Slices)-1]; !last.Gain.ClearlyBelow() ||
-		r.Outcome != federationBetter || strings.Contains(r.Verdict(), "repeated") {
+	if r.Outcome != federationBetter ||
+		strings.Contains(r.Verdict()+jsonOf(t, r.Slices), "repeated") {
 		t.Errorf("%s: %s", r.Outcome, r.Verdict())
 	}
 }

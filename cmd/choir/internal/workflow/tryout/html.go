@@ -86,11 +86,11 @@ func chartRow(g *Gain, name string) plot.Interval {
 	return row
 }
 
-// slicesChart plots the gain on each deciding slice.
+// slicesChart plots the gain on each slice.
 func (r *Result) slicesChart() plot.Intervals {
 	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over local models and baselines"}
 	for _, s := range r.Slices {
-		if s.Gain != nil && !r.OneShop && !s.reportOnly {
+		if s.Gain != nil && !r.OneShop {
 			c.Rows = append(c.Rows, chartRow(s.Gain, strings.ReplaceAll(s.Name, "_", " ")))
 		}
 	}

@@ -64,8 +64,11 @@ func (r *Result) concludeFromRecord(schema *schemas.Schema, live livequality.Rec
 	r.Metric, r.Rows.Test = both[k].Key, int(live.Served.Rows)
 	r.AgainstBaseline, r.Release.recordedBaseline = live.Headline.Verdict, live.Headline.BaselineName
 	localWins := r.Gain.ClearlyBelow() && r.BestLocal.Advantage(r.Baseline) > 0
-	r.Outcome = r.outcome(r.AgainstBaseline == scorecard.Better || localWins)
-	if r.AgainstBaseline == scorecard.NotBetter && !localWins {
+	r.Outcome = r.outcome(r.AgainstBaseline == scorecard.Better)
+	switch {
+	case localWins:
+		r.Outcome = federationWorse // even while the daily test against the baseline is undecided
+	case r.AgainstBaseline == scorecard.NotBetter:
 		r.Outcome = baselineWins // even without an interval for the local model
 	}
 }

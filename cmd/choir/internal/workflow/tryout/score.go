@@ -41,6 +41,11 @@ func (s scorer) validation(n *node, p scorecard.Predictor) scorecard.Scores {
 
 // gain returns the improvement of one model over another on the test rows of the given nodes.
 func (s scorer) gain(nodes []node, with, without []scorecard.Scores) *Gain {
+	return scorecard.Compare(s.Task, with, without, s.origins(nodes))
+}
+
+// origins describes the nodes' test rows.
+func (s scorer) origins(nodes []node) scorecard.Origins {
 	origins := scorecard.Origins{Schema: s.data.Schema}
 	for _, n := range nodes {
 		for _, r := range n.testRecords {
@@ -48,5 +53,5 @@ func (s scorer) gain(nodes []node, with, without []scorecard.Scores) *Gain {
 				scorecard.Origin{Row: r.row, Time: r.time, Series: r.series, Group: r.group})
 		}
 	}
-	return scorecard.Compare(s.Task, with, without, origins)
+	return origins
 }

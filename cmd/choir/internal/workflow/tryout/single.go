@@ -60,21 +60,17 @@ func (r *Result) ForJSON() *Result {
 
 // oneShopHeadline says whether the model beats the baseline.
 func (r *Result) oneShopHeadline() string {
-	switch wins := r.slicesThat((*Slice).beatsBaseline); {
-	case r.AgainstBaseline == scorecard.TooFewRows && wins != "":
-		return "The model is ahead of the baseline " + wins + ", but a verdict needs more test " +
-			r.Log().Unit + "s"
+	switch {
 	case r.AgainstBaseline == scorecard.TooFewRows:
 		return "There are too few test rows to compare the model with the baseline"
+	case r.Slices != nil && r.slicesThat((*Slice).losesToBaseline) != "":
+		return "The model is worse than the baseline " + r.slicesThat((*Slice).losesToBaseline)
 	case r.AgainstBaseline == scorecard.NotBetter:
 		return "The model is not clearly better than the baseline"
 	case r.Slices == nil:
 		return "The model is better than the baseline"
-	case wins == "":
-		return beatsOnlyPopularity
-	default:
-		return "The model is better than the baseline " + wins
 	}
+	return "The model is better than the baseline " + r.slicesThat((*Slice).beatsBaseline)
 }
 
 // subject names the model that the verdict is about.

@@ -28,9 +28,10 @@ type Slice struct {
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
 	GainOverLocal    *Gain `json:"gain_over_alone,omitempty"`
 
-	events     bool // the cases are events, and BuyAgain holds the baseline "recently viewed"
-	reportOnly bool // see scorecard.Slice
-	useful     bool // the federated or the local models clearly beat the baseline
+	events bool // the cases are events, and BuyAgain holds the baseline "recently viewed"
+	// against is the comparison with the baseline that the verdict rests on. It comes from the totals
+	// that a release would have, and not from the interval of GainOverBaseline.
+	against scorecard.SliceLead
 	// baseline and bestLocal convert the outcomes of local models to those that the gains refer to.
 	baseline, bestLocal func([]basket.Outcome) []basket.Outcome
 	rival               string // the name of bestLocal
@@ -64,8 +65,11 @@ func (r *Result) HasEvents() bool { return r.Log() == scorecard.EventLog }
 func (r *Result) compareBaskets(t *basketTrial) {
 	log := scorecard.LogOf(t.Schema)
 	parts := scorecard.ShownSlices(t.Schema, slices.Concat(t.served...))
+	leads := scorecard.LeadsOf(slices.Concat(t.served...))
 	for _, part := range parts {
-		r.Slices = append(r.Slices, t.compareOn(part, scorecard.JointConfidence(parts)))
+		s := t.compareOn(part, scorecard.JointConfidence(parts))
+		s.against = leads.Of(part.Key)
+		r.Slices = append(r.Slices, s)
 	}
 	whole, alone := r.Slices[0], slices.Concat(t.alone...)
 	m := &Model{Name: t.name, Rounds: basket.Rounds, ReleasedRound: basket.Rounds, Job: t.job,
@@ -98,8 +102,11 @@ func (r *Result) compareBaskets(t *basketTrial) {
 	r.Metric, r.Gain, r.GainOverBaseline = r.task.Figures()[0].Key, whole.Gain, whole.GainOverBaseline
 	r.Baseline = scorecard.CombineBaskets(whole.baseline(alone))
 	r.BestLocal = scorecard.CombineBaskets(whole.bestLocal(alone))
-	r.Outcome = r.basketOutcome()
-	r.AgainstBaseline = scorecard.BasketVerdict(slices.Concat(t.served...))
+	r.AgainstBaseline = leads.Decide().Verdict
+	if r.AgainstBaseline == scorecard.TooFewRows {
+		r.shortage = leads.Reason(log.Unit)
+	}
+	r.Outcome = r.basketOutcome(scorecard.LeadsOf(alone).Decide().Verdict == scorecard.Better)
 }
 
 // compareOn takes the baselines from the local outcomes, which owe nothing to the federation.
@@ -110,7 +117,7 @@ func (t *basketTrial) compareOn(part scorecard.Slice, level float64) *Slice {
 		Federated: part.NDCG(served), Shared: part.NDCG(slices.Concat(t.shared...)),
 		Local: part.NDCG(alone), Pooled: part.NDCG(t.central),
 		Popularity: part.NDCG(scorecard.Popularity.Of(alone)),
-		Baseline:   strongest.Name, baseline: strongest.Of, reportOnly: part.ReportOnly,
+		Baseline:   strongest.Name, baseline: strongest.Of,
 		events: schemas.IsEventLog(t.Schema)}
 	if own := scorecard.LogOf(t.Schema).Own; slices.Contains(part.Baselines, own) {
 		s.BuyAgain = part.NDCG(own.Of(alone))
@@ -123,6 +130,5 @@ func (t *basketTrial) compareOn(part scorecard.Slice, level float64) *Slice {
 	s.Gain = part.Compare(served, s.bestLocal(alone), level)
 	s.GainOverBaseline = part.Compare(served, baseline, level)
 	s.GainOverLocal = part.Compare(served, alone, level)
-	s.useful = s.beatsBaseline() || part.Compare(alone, baseline, level).ClearlyAbove()
 	return s
 }

@@ -7,17 +7,29 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/format"
 )
 
-func (s *Slice) beatsBaseline() bool { return s.GainOverBaseline.ClearlyAbove() }
-func (s *Slice) wins() bool          { return s.GainOverLocal.ClearlyAbove() && s.beatsBaseline() }
+func (s *Slice) beatsBaseline() bool   { return s.against.Lead == scorecard.Ahead }
+func (s *Slice) losesToBaseline() bool { return s.against.Lead == scorecard.Behind }
+func (s *Slice) wins() bool            { return s.GainOverLocal.ClearlyAbove() && s.beatsBaseline() }
 
-// slicesThat names the deciding slices that satisfy a condition, as in "for whole baskets", or
-// returns "".
+// losesTo reports whether the federated model is clearly worse than the named rival. It loses to at
+// most one rival, which is the stronger one.
+func (s *Slice) losesTo(rival string) bool {
+	losesToLocal := s.rival == localTraining && s.Gain.ClearlyBelow()
+	if rival == localTraining {
+		return losesToLocal
+	}
+	return !losesToLocal && s.losesToBaseline() && s.against.Baseline.Name == rival
+}
+
+// slicesThat names the slices that satisfy a condition, as in "for whole baskets", or returns
+// "".
 func (r *Result) slicesThat(is func(*Slice) bool) string {
 	var titles []string
 	for _, s := range r.Slices {
-		if !s.reportOnly && is(s) {
+		if is(s) {
 			titles = append(titles, "for "+s.Title)
 		}
 	}
@@ -36,7 +48,7 @@ func (r *Result) losses() string {
 		rivals = append(rivals, b.Name)
 	}
 	for _, rival := range rivals {
-		where := r.slicesThat(func(s *Slice) bool { return s.rival == rival && s.Gain.ClearlyBelow() })
+		where := r.slicesThat(func(s *Slice) bool { return s.losesTo(rival) })
 		if where != "" {
 			each = append(each, "than "+rival+" "+where)
 		}
@@ -44,34 +56,41 @@ func (r *Result) losses() string {
 	return strings.Join(each, ", and ")
 }
 
-// basketOutcome is the outcome on whole baskets, unless another slice qualifies it.
-func (r *Result) basketOutcome() Outcome {
-	whole := r.outcome(r.slicesThat(func(s *Slice) bool { return s.useful }) != "")
-	switch wins, loses := r.slicesThat((*Slice).wins) != "", r.losses() != ""; {
+// basketOutcome is the outcome on whole baskets, unless another slice qualifies it. `localUseful` is
+// true if the local models beat the baseline.
+func (r *Result) basketOutcome(localUseful bool) Outcome {
+	whole := r.outcome(localUseful || r.slicesThat((*Slice).beatsBaseline) != "")
+	wins := r.slicesThat((*Slice).wins) != ""
+	loses := r.losses() != ""
+	switch {
+	case whole == tooFewRows || whole == baselineWins:
+		return whole
 	case wins && loses:
 		return mixed
-	case wins && whole == inconclusive:
-		return betterInPart
-	case loses && whole == inconclusive:
+	case loses:
 		return federationWorse
+	case r.Slices[0].wins():
+		return whole
+	case wins:
+		return betterInPart
 	}
-	return whole
+	return inconclusive
 }
 
 // basketReason says for each slice how the federated model compares with its two rivals.
 func (r *Result) basketReason() string {
+	if r.shortage != nil {
+		return r.shortageReason()
+	}
 	if r.Outcome == tooFewRows {
 		return fmt.Sprintf("The test %ss must come from at least %d %ss. Try again with more rows.",
 			r.Log().Unit, scorecard.MinGroups, r.Log().Person)
 	}
 	var sentences []string
 	for _, s := range r.Slices {
-		if s.reportOnly {
-			continue
-		}
 		text := "there are too few test " + r.Log().Person + "s to compare the models"
 		if s.Gain != nil && s.Gain.Low != nil {
-			text = r.subject() + " is " + against(s.GainOverBaseline, s.Baseline)
+			text = r.subject() + " is " + againstBaseline(s.against)
 			if !r.OneShop {
 				text += ", and " + against(s.GainOverLocal, localTraining)
 			}
@@ -79,6 +98,18 @@ func (r *Result) basketReason() string {
 		sentences = append(sentences, fmt.Sprintf("For %s, %s.", s.Title, text))
 	}
 	return strings.Join(sentences, "\n")
+}
+
+// againstBaseline describes a slice's part in the verdict.
+func againstBaseline(s scorecard.SliceLead) string {
+	relation := "not clearly different from"
+	switch s.Lead {
+	case scorecard.Ahead:
+		relation = "better than"
+	case scorecard.Behind:
+		relation = "worse than"
+	}
+	return fmt.Sprintf("%s %s (%s)", relation, s.Baseline.Name, format.SignedMetric(s.Gain))
 }
 
 // against describes a gain that has a confidence interval.
@@ -106,10 +137,9 @@ func (r *Result) SliceNotes() []string {
 				"before its order.",
 			"Popularity lists the items with many recent events, and recently viewed the visitor's own " +
 				"items, newest first.",
-			"Repeated items do not decide the verdict, because recently viewed always lists them.",
 			"Sessions and popularity stay up to date during the test, but the models are not retrained.",
 			"Gains have 95 % confidence intervals that are clustered by visitor, and hold for all " +
-				"deciding lines together.",
+				"lines together.",
 		}
 	}
 	return []string{

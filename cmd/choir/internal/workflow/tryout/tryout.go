@@ -31,6 +31,7 @@ import (
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
 	"choir.example/internal/present/plot"
+	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/task"
 	"choir.example/simulate"
@@ -102,8 +103,9 @@ type Result struct {
 	// any personalisation.
 	Gain             *Gain `json:"gain,omitempty"` // improvement over the nodes' best local models
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
-	// AgainstBaseline interprets GainOverBaseline, like the verdict of a replay or a release.
+	// AgainstBaseline is the verdict of scorecard.Decide, like that of a replay or a release.
 	AgainstBaseline scorecard.Verdict `json:"against_baseline"`
+	shortage        *reasons.Reason   // why the verdict is TooFewRows, if a count of rows explains it
 	// Slices is set only for a schema with baskets. The first slice has all evaluated baskets.
 	Slices []*Slice `json:"slices,omitempty"`
 	// `Hashed` holds the results of the default model when it reads texts as hashed n-grams instead

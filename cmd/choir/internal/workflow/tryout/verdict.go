@@ -40,8 +40,10 @@ func (r *Result) conclude(f *fleet, alone localModels, trivial []scorecard.Score
 	r.Metric = r.task.Figures()[0].Key
 	r.Baseline = scorecard.Combine(r.task, trivial...)
 	r.BestLocal = scorecard.Combine(r.task, alone.perNode...)
+	size := best.origins(nodes).Size()
 	beatsTrivial := func(perNode []scorecard.Scores) bool {
-		return best.gain(nodes, perNode, trivial).ClearlyAbove()
+		lead := best.gain(nodes, perNode, trivial).Lead()
+		return scorecard.Decide(size, lead).Verdict == scorecard.Better
 	}
 	useful := beatsTrivial(alone.perNode)
 	for _, m := range r.Models {
@@ -55,11 +57,12 @@ func (r *Result) conclude(f *fleet, alone localModels, trivial []scorecard.Score
 	}
 	r.Gain = best.gain(nodes, best.servedScores, alone.perNode)
 	r.GainOverBaseline = best.gain(nodes, best.servedScores, trivial)
-	r.Outcome, r.AgainstBaseline = r.outcome(useful), r.GainOverBaseline.Verdict()
+	r.AgainstBaseline = scorecard.Decide(size, r.GainOverBaseline.Lead()).Verdict
+	r.shortage = size.Shortage()
 	if r.Split.NoGap { // the models have seen labels that are not known yet at prediction time
-		r.Outcome = tooFewRows
 		r.AgainstBaseline = scorecard.TooFewRows
 	}
+	r.Outcome = r.outcome(useful)
 	r.lacksNodeColumn = r.Release == nil && !hasNodeColumn(f) &&
 		best.gain(nodes, best.servedScores, best.sharedScores).ClearlyAbove()
 }
@@ -95,13 +98,13 @@ func hasNodeColumn(f *fleet) bool {
 // clearly beats the baseline.
 func (r *Result) outcome(useful bool) Outcome {
 	switch improved, evaluated := r.BestModel.countImproved(); {
-	case r.Gain == nil || r.Gain.Low == nil:
+	case r.Gain == nil || r.Gain.Low == nil || r.AgainstBaseline == scorecard.TooFewRows:
 		return tooFewRows
 	case !useful:
 		return baselineWins
 	case r.Gain.ClearlyBelow():
 		return federationWorse
-	case !r.Gain.ClearlyAbove() || !r.GainOverBaseline.ClearlyAbove():
+	case !r.Gain.ClearlyAbove() || r.AgainstBaseline != scorecard.Better:
 		return inconclusive
 	case evaluated > 0 && 2*improved <= evaluated:
 		return betterForSome
@@ -128,9 +131,6 @@ func (r *Result) ShortVerdict() string {
 	return strings.TrimSpace(r.Headline() + ".\n" + r.Caveat())
 }
 
-const beatsOnlyPopularity = "The model beats popularity, but is not significantly better than " +
-	"the strongest baseline"
-
 // Headline states in one short sentence whether federated training improves on local training, or
 // for one shop whether the model beats the baseline.
 func (r *Result) Headline() string {
@@ -142,14 +142,11 @@ func (r *Result) Headline() string {
 	}
 	switch r.Outcome {
 	case tooFewRows:
-		if r.Metric == "auc" {
+		if r.Metric == "auc" && r.Rows.Test >= scorecard.MinVerdictGroups {
 			return "There are too few test rows of one class to compare the models"
 		}
 		return "There are too few test rows to compare the models"
 	case baselineWins:
-		if r.Slices != nil && r.AgainstBaseline == scorecard.Better {
-			return beatsOnlyPopularity
-		}
 		ahead := func(m *Model) bool { return m.Federated.Advantage(r.Baseline) > 0 }
 		if r.Slices != nil || slices.ContainsFunc(r.Models, ahead) ||
 			r.BestLocal.Advantage(r.Baseline) > 0 {
@@ -175,6 +172,12 @@ func (r *Result) Headline() string {
 	return "Federated training improves on local training for this data"
 }
 
+// shortageReason says how many test rows a verdict needs.
+func (r *Result) shortageReason() string {
+	text := r.shortage.String()
+	return strings.ToUpper(text[:1]) + text[1:] + ". Try again with more rows."
+}
+
 // Reason returns the metrics that support the headline, and advice where there is any.
 func (r *Result) Reason() string {
 	if r.Slices != nil {
@@ -192,11 +195,10 @@ func (r *Result) Reason() string {
 	case r.Split.NoGap:
 		return "The training rows must end a horizon or label delay before the test rows, or the " +
 			"metrics are optimistic. Export a longer period."
-	case r.Outcome == tooFewRows && schemas.GroupIndex(r.BestModel.data.Schema) >= 0:
-		return fmt.Sprintf("The test rows must have at least %d groups, and the AUC needs that many of "+
-			"each class. Try again with more rows.", scorecard.MinGroups)
-	case r.Outcome == tooFewRows && r.Metric == "auc" && r.OneShop:
-		return fmt.Sprintf("The AUC needs at least %d test rows of each class.", scorecard.MinGroups)
+	case r.shortage != nil:
+		return r.shortageReason()
+	case r.Outcome == tooFewRows && r.Release != nil && r.Release.Recorded:
+		return "Try again when more rows have arrived."
 	case r.Outcome == tooFewRows && r.Metric == "auc":
 		return fmt.Sprintf("The AUC needs at least %d test rows of each class, on nodes that have both "+
 			"classes. Try again with more rows.", scorecard.MinGroups)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -29,6 +30,7 @@ func TestOutcomes(t *testing.T) {
 	} {
 		r := &Result{Gain: c.gain, GainOverBaseline: c.overTrivial,
 			BestModel: &Model{Nodes: []Node{{}}}}
+		r.AgainstBaseline = scorecard.Decide(scorecard.Size{Groups: 100}, c.overTrivial.Lead()).Verdict
 		for n := range 4 {
 			r.BestModel.Nodes = append(r.BestModel.Nodes,
 				Node{Gain: around, Improves: n < c.improved})
