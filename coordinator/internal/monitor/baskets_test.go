@@ -35,15 +35,16 @@ func TestBasketAlerts(t *testing.T) {
 		newItems int64
 		want     string
 	}{
-		{900, basketOutcome(.3, .3, .05), 599, ""},
+		{900, basketOutcome(.3, .3, .08), 599, ""},
+		{900, basketOutcome(.3, .3, .05), 0, "not clearly better than recommending each customer's"},
 		{900, basketOutcome(.1, .1, .08), 0, ""},
-		{60, basketOutcome(.25, .3, .05), 0, ""},
-		{90000, basketOutcome(.29, .3, .05), 0, ""},
+		{60, basketOutcome(.25, .3, .15), 0, ""},
+		{90000, basketOutcome(.29, .3, .08), 0, ""},
 		{900, basketOutcome(.25, .3, .08), 0, "earlier purchases on whole baskets; train again"},
 		{900, basketOutcome(.3, .3, .02), 0, "worse than recommending the most popular items on new"},
 		{900, basketOutcome(.1, .1, .05), 0, "popular items on 900 baskets; check that the customer"},
 		{49, basketOutcome(.3, .3, .08), 0, "49 baskets, but at least 50"},
-		{900, basketOutcome(.3, .3, .05), 600, "lacks the new items in 600 rows"},
+		{900, basketOutcome(.3, .3, .08), 600, "lacks the new items in 600 rows"},
 	} {
 		w, got := basketWorld(c.baskets, c.outcome), ""
 		w.job.Review = &review.Review{Rows: []int64{6000}, LeftOutRows: c.newItems,

@@ -124,7 +124,8 @@ func TestTheOffsetOfClassesIsTheirFrequency(t *testing.T) {
 	offset.Add(rows.Rows, shared)
 	sheet := s.NewSheet(known)
 	sheet.Add(rows, offset.Remove(shared))
-	loss := sheet.Card(0).Message(s.kind(), HasRareClasses(s.kind(), known.Counts()), Confidence)
+	loss := sheet.Card(0).Message(s.kind(), HasRareClasses(s.kind(), known.Counts()),
+		Size{Groups: MinVerdictGroups})
 	if loss.Metric != CrossEntropy || math.Abs(float64(loss.Model-loss.Baseline)) > 100 {
 		t.Error(loss)
 	}

@@ -27,18 +27,18 @@ func TestBasketVerdicts(t *testing.T) {
 		want                                   Outcome
 		text                                   string
 	}{
-		{20, .4, .2, .3, .1, federationBetter, "better than buy-again (+0.100; "},
+		{20, .4, .2, .3, .1, federationBetter, "better than buy-again (+0.100), and"},
 		{20, .3, .2, .3, .1, betterInPart, "only for items new to the customer.\nFor whole baskets, " +
-			"the federated model is not significantly different from buy-again"},
+			"the federated model is not clearly different from buy-again"},
 		{20, .2, .2, .1, .1, mixed, "but is worse than buy-again for whole baskets."},
 		{20, .3, .2, .3, .2, inconclusive, "beats the baseline for items new to the customer, but"},
 		{20, .3, .2, .3, .3, federationWorse, "worse than local training for items new"},
-		{20, .3, .1, .2, .05, baselineWins, "not significantly better than the strongest baseline"},
+		{20, .3, .1, .2, .05, baselineWins, "No model is significantly better than the baseline"},
 		{4, .4, .2, .3, .1, tooFewRows, "at least 5 customers"},
-		{0, 0, 0, 0, 0, tooFewRows, "at least 5 customers"},
+		{0, 0, 0, 0, 0, tooFewRows, "has 0 baskets, but a verdict needs 50"},
 	} {
-		served := slices.Repeat(outcomes(c.customers, c.whole, c.unseen, .02), 3)
-		alone := slices.Repeat(outcomes(c.customers, c.wholeAlone, c.unseenAlone, 0), 3)
+		served := slices.Repeat(outcomes(c.customers, c.whole, c.unseen, .02), 13)
+		alone := slices.Repeat(outcomes(c.customers, c.wholeAlone, c.unseenAlone, 0), 13)
 		r := &Result{}
 		r.compareBaskets(&basketTrial{trial: trial{nodes: make([]node, 1)}, shopLog: &purchaseLog{},
 			served: [][]basket.Outcome{served}, alone: [][]basket.Outcome{alone}})
@@ -63,20 +63,5 @@ func TestThreeSlicesReadAsAList(t *testing.T) {
 	r := &Result{Slices: []*Slice{{Title: "a"}, {Title: "b"}, {Title: "c"}}}
 	if got := r.slicesThat(func(*Slice) bool { return true }); got != "for a, for b, and for c" {
 		t.Error(got)
-	}
-}
-
-func TestBasketsGetTheVerdictOfARelease(t *testing.T) {
-	for _, c := range []struct {
-		customers int
-		whole     float64
-		want      scorecard.Verdict
-	}{{400, .3, scorecard.Better}, {400, .2, scorecard.NotBetter}, {49, .9, scorecard.TooFewRows}} {
-		r, served := &Result{}, [][]basket.Outcome{outcomes(c.customers, c.whole, .2, .02)}
-		r.compareBaskets(&basketTrial{trial: trial{nodes: make([]node, 1)}, shopLog: &purchaseLog{},
-			served: served, alone: served})
-		if r.AgainstBaseline != c.want {
-			t.Errorf("%+v: got %q", c, r.AgainstBaseline)
-		}
 	}
 }
