@@ -125,8 +125,8 @@ func (all BasketLeads) Reason(unit string) *reasons.Reason {
 	return reasons.New(reasons.TooFewEvaluated, count, s.needed)
 }
 
-// CompareBaskets returns a release's NDCG@10 on all cases, that of popularity, and the Reason of its
-// verdict, given the totals of basket.Sum.
+// CompareBaskets returns a release's NDCG@10 on all cases, that of popularity, and the Reason of
+// its verdict, given the totals of basket.Sum.
 func CompareBaskets(baskets int64, sums []int64) (own, base *choirv1.Figure, why *reasons.Reason) {
 	log := LogOfSums(sums)
 	_, whole := log.Slices[0].Totals(baskets, sums)

@@ -20,7 +20,8 @@ func TestDecide(t *testing.T) {
 		{enough, []Lead{Level, Level}, Decision{Verdict: NotBetter}},
 		{enough, []Lead{Level, Undecided}, Decision{Verdict: TooFewRows}},
 		{Size{Groups: 49}, []Lead{Behind}, Decision{Verdict: TooFewRows}},
-		{Size{Groups: 50, Classifies: true, RareGroups: 9}, []Lead{Ahead}, Decision{Verdict: TooFewRows}},
+		{Size{Groups: 50, Classifies: true, RareGroups: 9}, []Lead{Ahead},
+			Decision{Verdict: TooFewRows}},
 	} {
 		if got := Decide(c.size, c.leads...); got != c.want {
 			t.Errorf("%+v: got %+v", c, got)

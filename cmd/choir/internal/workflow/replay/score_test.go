@@ -77,7 +77,7 @@ func TestMetricsByHand(t *testing.T) {
 // The baseline predicts 10 and 50 in period 1, and 12 in period 2.
 func TestTheBaselineIsEachNodesEarlierMean(t *testing.T) {
 	r := grade(t, schemas.Numeric, false, slices.Repeat([]served{{label: "10"}, {node: 1, label: "50"},
-		{1, 0, "14", number(14)}, {1, 1, "46", number(46)}, {2, 0, "8", number(8)}}, 5)...)
+		{1, 0, "14", number(14)}, {1, 1, "46", number(46)}, {2, 0, "8", number(8)}}, 20)...)
 	expectMetrics(t, r.Baseline, Metrics{"rmse": 4, "mae": 4})
 	if r.AgainstBaseline != scorecard.Better || r.BaselineName != "each node's mean" {
 		t.Error(r.Verdict())

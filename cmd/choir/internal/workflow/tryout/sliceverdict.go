@@ -12,7 +12,8 @@ import (
 
 func (s *Slice) beatsBaseline() bool   { return s.against.Lead == scorecard.Ahead }
 func (s *Slice) losesToBaseline() bool { return s.against.Lead == scorecard.Behind }
-func (s *Slice) wins() bool            { return s.GainOverLocal.ClearlyAbove() && s.beatsBaseline() }
+
+func (s *Slice) wins() bool { return s.GainOverLocal.ClearlyAbove() && s.beatsBaseline() }
 
 // losesTo reports whether the federated model is clearly worse than the named rival. It loses to at
 // most one rival, which is the stronger one.
@@ -56,8 +57,8 @@ func (r *Result) losses() string {
 	return strings.Join(each, ", and ")
 }
 
-// basketOutcome is the outcome on whole baskets, unless another slice qualifies it. `localUseful` is
-// true if the local models beat the baseline.
+// basketOutcome is the outcome on whole baskets, unless another slice qualifies it. `localUseful`
+// is true if the local models beat the baseline.
 func (r *Result) basketOutcome(localUseful bool) Outcome {
 	whole := r.outcome(localUseful || r.slicesThat((*Slice).beatsBaseline) != "")
 	wins := r.slicesThat((*Slice).wins) != ""

@@ -175,7 +175,8 @@ func (r *Result) Headline() string {
 // shortageReason says how many test rows a verdict needs.
 func (r *Result) shortageReason() string {
 	have, need := r.shortage.Args[0], r.shortage.Args[1] // see reasons.TooFewEvaluated
-	return fmt.Sprintf("The test has %v, but a verdict needs %v. Try again with more rows.", have, need)
+	return fmt.Sprintf("The test has %v, but a verdict needs %v. Try again with more rows.",
+		have, need)
 }
 
 // Reason returns the metrics that support the headline, and advice where there is any.
