@@ -26,6 +26,7 @@ type Outcome struct {
 	// An event's outcome has Next or Purchase set. Its Customer is the visitor, and BuyAgain is the
 	// result of listing the recently viewed items.
 	Next     bool // the item differs from the current one, which was not offered
+	Repeat   bool // Next is true, and the session had the item before; otherwise HasNew is true
 	Purchase bool // the item was bought, and was predicted from the events before its order
 }
 

@@ -141,7 +141,7 @@ func (r *Recommender) testEvents(events selection) (outcomes []Outcome) {
 func (r *Recommender) measureEvent(visitor float64, item int32, c eventChoice) Outcome {
 	s := r.events
 	o := Outcome{Customer: visitor, Purchase: s.purchase, Next: !s.purchase}
-	o.HasNew = o.Next && s.bought[item] == 0
+	o.Repeat, o.HasNew = o.Next && s.bought[item] > 0, o.Next && s.bought[item] == 0
 	gains := func() (onAll, onNew float64) {
 		s.scores[s.hidden()] = excluded
 		if r.Repeats {

@@ -17,6 +17,8 @@ type Baskets struct {
 	Short BasketSlice `json:"short_history,omitzero"` // see basket.ShortHistory
 	// Only an event log has purchases.
 	Purchases BasketSlice `json:"purchases,omitzero"`
+	// Repeated is set only in results that a node saved under an earlier version. It is not a slice.
+	Repeated BasketSlice `json:"repeated_items,omitzero"`
 
 	Verdict scorecard.Verdict `json:"verdict,omitempty"`
 }

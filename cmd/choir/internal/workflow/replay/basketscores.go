@@ -27,14 +27,16 @@ func (c *BasketCounts) String() string {
 // EventCounts holds the numbers of predictions that the metrics of an event log are means over.
 type EventCounts struct {
 	All       int64 `json:"all"`
-	New       int64 `json:"new"` // next items that the session did not have yet
+	New       int64 `json:"new"`      // next items that the session did not have yet
+	Repeated  int64 `json:"repeated"` // the other next items
 	Purchases int64 `json:"purchases"`
 }
 
 // String explains the metrics in one line.
 func (c *EventCounts) String() string {
 	return fmt.Sprintf("NDCG@10 covers %s predicted in real time: %d with an item new to the "+
-		"session, and %s", format.Count(c.All, "event"), c.New, format.Count(c.Purchases, "purchase"))
+		"session, %d with a repeated item, and %s", format.Count(c.All, "event"), c.New, c.Repeated,
+		format.Count(c.Purchases, "purchase"))
 }
 
 // Coverage says which baskets or events were scored. It returns "" if rows were scored.
@@ -80,7 +82,13 @@ func (s *Scores) summariseBaskets(log *scorecard.Log) []task.Figure {
 	}
 	own := log.Own.Of(s.servedBaskets)
 	if log == scorecard.EventLog {
-		c := &EventCounts{e.Examples, count(basket.SumNew), count(basket.SumPurchase)}
+		c := &EventCounts{All: e.Examples, New: count(basket.SumNew),
+			Purchases: count(basket.SumPurchase)}
+		for _, o := range s.servedBaskets {
+			if o.Repeat {
+				c.Repeated++
+			}
+		}
 		empty := map[string]bool{"new_ndcg@10": c.New == 0, "purchase_ndcg@10": c.Purchases == 0}
 		figures = slices.DeleteFunc(figures, func(f task.Figure) bool { return empty[f.Key] })
 		s.RecentlyViewed, s.Events = means(own), c

@@ -58,7 +58,7 @@ func TestNodesServeWhatTheEvaluationMeasures(t *testing.T) {
 		f, c := eventFile(t)
 		r, err := Run(testseed.Context(t), f, c)
 		must(t, err)
-		if *r.Events != (EventCounts{All: 240, New: 120, Purchases: 80}) ||
+		if *r.Events != (EventCounts{All: 240, New: 120, Repeated: 40, Purchases: 80}) ||
 			r.Rows != 260 {
 			t.Errorf("%s; %s", r.Coverage(), r.Summary())
 		}
