@@ -236,7 +236,12 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 		models = append(models, scorecard.CrossValidated(p, own))
 	}
 	unlisted, failed := from.Unlisted()
+	groups := schemas.NewGroupCounter(m.Schema)
+	size := scorecard.NewSizeCounter(m.Schema)
 	err = from.Validation(func(rows []schemas.Row, has [][]int32) {
+		for _, row := range rows {
+			size.Add(row, groups.Add(row))
+		}
 		b, err := from.ScoredBatch(rows, has)
 		failed = cmp.Or(failed, err)
 		for i, one := range models {
@@ -253,7 +258,7 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 		if c := sheet.Card(); c.Weight > 0 {
 			rare := scorecard.HasRareClasses(kind, known.Counts())
 			lines[i] = livequality.NewHeadline(livequality.SourceValidation, kind,
-				c.Message(kind, rare, scorecard.ValidationConfidence))
+				c.Message(kind, rare, size.Size()))
 			lines[i].Worse = c.ClearlyWorse(kind, rare)
 		}
 	}

@@ -63,7 +63,8 @@ func (r *Result) compareBaskets(schema *schemas.Schema) {
 	strongest := all[0].Strongest(served)
 	r.BaselineName = strongest.Name
 	r.GainOverBaseline = all[0].Compare(served, strongest.Of(served), scorecard.JointConfidence(all))
-	r.compared, r.AgainstBaseline = r.metrics[0], scorecard.BasketVerdict(served)
+	r.compared = r.metrics[0]
+	r.setDecision(scorecard.LeadsOf(served).Decide())
 }
 
 // summariseBaskets computes the metrics and returns their list. For an event log, it omits the
@@ -81,10 +82,14 @@ func (s *Scores) summariseBaskets(log *scorecard.Log) []task.Figure {
 	}
 	own := log.Own.Of(s.servedBaskets)
 	if log == scorecard.EventLog {
-		c := &EventCounts{e.Examples, count(basket.SumNew), count(basket.SumRepeat),
-			count(basket.SumPurchase)}
-		empty := map[string]bool{"new_ndcg@10": c.New == 0, "repeat_ndcg@10": c.Repeated == 0,
-			"purchase_ndcg@10": c.Purchases == 0}
+		c := &EventCounts{All: e.Examples, New: count(basket.SumNew),
+			Purchases: count(basket.SumPurchase)}
+		for _, o := range s.servedBaskets {
+			if o.Repeat {
+				c.Repeated++
+			}
+		}
+		empty := map[string]bool{"new_ndcg@10": c.New == 0, "purchase_ndcg@10": c.Purchases == 0}
 		figures = slices.DeleteFunc(figures, func(f task.Figure) bool { return empty[f.Key] })
 		s.RecentlyViewed, s.Events = means(own), c
 	} else {
