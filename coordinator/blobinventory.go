@@ -295,7 +295,7 @@ func describeBlob(s *state.State, id state.Digest) string {
 	for model, rs := range s.Releases {
 		for _, rel := range rs {
 			for _, v := range rel.Variants {
-				if v.Published && !rel.Deleted && v.Blob == id {
+				if v.Kept() && !rel.Deleted && v.Blob == id {
 					return fmt.Sprintf("release %d of %s (%s, blob %s)", rel.Version, model, v.Name, short)
 				}
 			}

@@ -143,7 +143,7 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 	for _, rs := range s.Releases {
 		for _, rel := range rs {
 			for _, v := range rel.Variants {
-				if v.Published && !rel.Deleted {
+				if v.Kept() && !rel.Deleted {
 					add(v.Blob)
 				}
 			}

@@ -178,6 +178,9 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out := &choirv1.JobStatus{Name: j.Name, State: j.Shown(), Round: j.Trained, EarlyRound: j.Early,
 		BestRound: j.Best.Round}
 	out.Release, _ = s.Result(j)
+	if held, ok := s.HeldRelease(j); ok {
+		out.Held = held.Version
+	}
 	out.FailedRuns = j.Ending.Failed
 	out.Reason, out.Cause = reasonpb.Encode(reasons.Join(s.Why(j), canaryNote(s, j)))
 	made, ok := s.Made(j)

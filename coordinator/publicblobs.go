@@ -41,7 +41,7 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 	for _, rs := range s.Releases {
 		for _, rel := range rs {
 			for _, v := range rel.Variants {
-				if v.Blob == id && v.Published {
+				if v.Blob == id && v.Kept() {
 					return true
 				}
 			}

@@ -66,6 +66,9 @@ func (c operatorsService) GetRelease(
 // histograms.
 func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, error) {
 	rel, ok := c.replica.State().Release(req.Model, req.Version)
+	if served, serves := c.replica.State().Newest(req.Model); req.Version == 0 && rel.Hold != nil && serves {
+		rel = served
+	}
 	if !ok && req.Version == 0 {
 		return nil, status.Errorf(codes.NotFound,
 			"model %q does not exist, or has no release yet", req.Model)
@@ -77,6 +80,10 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 		Deleted: rel.Deleted, Recalled: rel.Recalled, From: rel.From, By: rel.By,
 		TrainWindow: rel.Train.Message(), JudgeWindow: rel.Validation.Message(),
 		Personalise: rel.Personalise, ReplacesPlain: c.replica.State().IsPrivate(rel)}
+	out.Forced = rel.Forced
+	if rel.Hold != nil {
+		out.Held = rel.Hold.Why.String()
+	}
 	if rel.IsCanary() {
 		out.Canary = &choirv1.Canary{Percent: rel.Canary.Percent,
 			After: keptRelease(c.replica.State(), rel)}

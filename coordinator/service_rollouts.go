@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -21,12 +22,14 @@ type rolloutsService struct {
 	*Coordinator
 }
 
-// RollBack republishes the model of an earlier release under a new version number.
+// RollBack republishes the model of an earlier release under a new version number. That release
+// may be held.
 func (c rolloutsService) RollBack(
 	ctx context.Context, req *choirv1.RollBackRequest,
 ) (*choirv1.Release, error) {
 	s := c.replica.State()
-	if _, ok := s.Release(req.Model, req.Version); !ok || req.Version == 0 {
+	old, ok := s.Release(req.Model, req.Version)
+	if !ok || req.Version == 0 {
 		return nil, status.Errorf(codes.NotFound, "model %q has no release %d", req.Model, req.Version)
 	}
 	before, _ := s.Release(req.Model, 0)
@@ -41,11 +44,18 @@ func (c rolloutsService) RollBack(
 		return version
 	}
 	cmd := &choirv1.RollBack{Model: req.Model, Version: req.Version, CanaryPercent: req.CanaryPercent,
-		By: caller(ctx).Name}
+		By: caller(ctx).Name, Held: req.Held}
+	doing := "roll back"
+	if req.Held {
+		doing = "release"
+		if j := s.Jobs[old.Job]; j != nil {
+			cmd.CanaryPercent = cmp.Or(req.CanaryPercent, j.MustSpec().CanaryPercent)
+		}
+	}
 	if err := c.proposer.Commit(ctx,
 		&choirv1.Command{Body: &choirv1.Command_RollBack{RollBack: cmd}},
 		func(s *state.State) bool { return made(s) > 0 }); err != nil {
-		return nil, rpcError("roll back", err)
+		return nil, rpcError(doing, err)
 	}
 	return c.release(&choirv1.ReleaseRequest{Model: req.Model, Version: made(c.replica.State())})
 }

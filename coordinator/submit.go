@@ -69,6 +69,10 @@ func (c *Coordinator) submit(
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
+	gate, err := c.rounds.AnnounceGate(ctx, req.Spec)
+	if err != nil {
+		return nil, rpcError("submit job", err)
+	}
 	cmd.Renews = renewsByDefault(req.Spec)
 	if err := c.completeSubmission(ctx, "submit job", cmd, req.Spec); err != nil {
 		return nil, err
@@ -98,6 +102,9 @@ func (c *Coordinator) submit(
 	j := s.Jobs[req.Spec.Name]
 	var offers []byte
 	warnings := advice.Offer(&offers, rounds.PrivacyWarnings(s, j)...)
+	if gate != "" {
+		warnings = append(warnings, gate)
+	}
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name,
 		Warnings: append(warnings, rounds.FleetWarnings(s, j)...), Offers: offers}, nil
 }

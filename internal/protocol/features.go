@@ -248,4 +248,7 @@ const (
 	// Restarts lets a job update start a run with new statistics. A restart or a change of a job's
 	// table settings also invites the nodes that have declined the job.
 	Restarts Feature = V7
+	// ReleaseGate holds a job's model if it is clearly worse than the served release or the baseline.
+	// Nodes evaluate a served model that reads more than the job's schema has.
+	ReleaseGate Feature = V7
 )

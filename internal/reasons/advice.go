@@ -84,6 +84,8 @@ func (r *Reason) offer() advice.Text {
 		return advice.New(" with ", advice.Choir("job continue JOB --rounds N", r.Args[0]))
 	case FixWholeSets:
 		return advice.New(" and see ", advice.Choir("job regroup JOB", r.Args[1]))
+	case FixRelease:
+		return advice.New(", run ", advice.Choir("model release MODEL --version N", r.Args[1], r.Args[0]))
 	case FixAwaitNodes:
 		return advice.New(", or at once by ", advice.Choir("cluster revoke NAME"))
 	}
@@ -95,7 +97,7 @@ func (r *Reason) offer() advice.Text {
 func (c Code) Instructs() bool {
 	switch c {
 	case advised, RecallLost, AwaitsApproval, NeedsStatistics, FixUpdate, FixRetrain, FixMoreRounds,
-		FixWholeSets, FixAwaitNodes:
+		FixWholeSets, FixAwaitNodes, FixRelease:
 		return true
 	}
 	return false

@@ -154,6 +154,15 @@ const (
 	MetricDegraded Code = "METRIC_DEGRADED"
 )
 
+// Reasons why the release gate holds a model. ReleaseHeld takes one of the others as an argument.
+const (
+	ReleaseHeld       Code = "RELEASE_HELD"
+	WorseThanServed   Code = "WORSE_THAN_SERVED"
+	WorseThanBaseline Code = "WORSE_THAN_BASELINE"
+	NotCompared       Code = "NOT_COMPARED"
+	FixRelease        Code = "FIX_RELEASE"
+)
+
 // Reasons why a release is not known to be better than its baseline.
 const (
 	AtBaseline      Code = "AT_BASELINE"

@@ -146,6 +146,12 @@ var texts = map[Code]string{
 	WorseForRows: "the new model is clearly worse for %s of %s nodes, and those nodes hold most of " +
 		"the %s evaluated rows; %s",
 
+	ReleaseHeld:       "release %s is held, because %s; %s",
+	WorseThanServed:   "it is clearly worse than release %s: its %s is %s against %s on the same %s",
+	WorseThanBaseline: "it is clearly worse than %s: its %s is %s against %s",
+	NotCompared:       "it cannot be compared with release %s: %s",
+	FixRelease:        "to serve release %s of %s anyway",
+
 	AtBaseline:    "the model is not clearly better than %s on %s",
 	BelowBaseline: "the model is clearly worse than %s on %s",
 	TooFewEvaluated: "the model was evaluated on too few rows to compare it with a baseline: %s, " +

@@ -240,6 +240,9 @@ func (h *history) decide(r *Decision) error {
 	} else {
 		j.approved, j.halted = r.Action == DecideApprove, r.Action == DecideHalt
 		j.limits = r.Limits
+		if j.approved {
+			j.unapproved = nil
+		}
 		j.applyDecision(r)
 	}
 	return nil

@@ -46,7 +46,9 @@ type history struct {
 	jobs         map[string]*jobHistory
 	models       map[string]uint64 // last released version of each model
 	releases     map[releaseKey]*Released
-	canaries     map[string]uint64 // version of each model's canary release
+	// releasedFiles holds the float32 model of every release.
+	releasedFiles map[[32]byte]bool
+	canaries      map[string]uint64 // version of each model's canary release
 	// `announced` holds a RolledOut record that announces a new release, until the matching
 	// Released record follows. It is nil at other times.
 	announced *RolledOut
@@ -113,7 +115,8 @@ func replay(records [][]byte) (*history, error) {
 		issuers: map[string][]byte{}, revokedCerts: map[string]bool{}, joins: map[string]*JoinRequested{},
 		officers: map[[32]byte]bool{}, uncharged: map[string]bool{}, newest: map[string]*Released{},
 		jobs: map[string]*jobHistory{}, models: map[string]uint64{}, certified: map[[32]byte][]string{},
-		releases: map[releaseKey]*Released{}, canaries: map[string]uint64{}, updates: map[[32]byte]bool{},
+		releasedFiles: map[[32]byte]bool{},
+		releases:      map[releaseKey]*Released{}, canaries: map[string]uint64{}, updates: map[[32]byte]bool{},
 	}
 	for i, b := range records {
 		h.before = records[:i]

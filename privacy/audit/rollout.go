@@ -15,7 +15,7 @@ type RolledOut struct {
 	From    uint64 // for a rollback, the earlier version that is restored; otherwise 0
 	By      string // operator who requested the rollout; empty if a job started it
 	// Forced is true if the canary was promoted to all nodes regardless of the metrics that nodes
-	// reported.
+	// reported, or if From is a held release.
 	Forced bool
 }
 
@@ -97,7 +97,14 @@ func (h *history) rollOut(r *RolledOut) error {
 // variants as the earlier release that the rollback restores.
 func (h *history) checkRerelease(a *RolledOut, r *Released) error {
 	old := h.releases[releaseKey{a.Model, a.From}]
-	if r.Job != old.Job || r.Round != old.Round || !slices.Equal(r.Variants, old.Variants) {
+	variants := old.Variants
+	if a.Forced {
+		if err := h.checkForced(old); err != nil {
+			return fmt.Errorf("release %d of model %s: %w", r.Version, r.Model, err)
+		}
+		variants = withoutHold(variants)
+	}
+	if r.Job != old.Job || r.Round != old.Round || !slices.Equal(r.Variants, variants) {
 		return fmt.Errorf("release %d of model %s does not have the variants of release %d",
 			r.Version, r.Model, a.From)
 	}
@@ -108,6 +115,10 @@ func (h *history) checkRerelease(a *RolledOut, r *Released) error {
 // recordRelease adds a validated release to the history.
 func (h *history) recordRelease(r *Released) {
 	h.models[r.Model], h.releases[releaseKey{r.Model, r.Version}] = r.Version, r
+	h.releasedFiles[r.Variants[0].Blob] = true
+	if r.isHeld() {
+		h.jobs[r.Job].unapproved = append(h.jobs[r.Job].unapproved, r.Version)
+	}
 	if !slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.Published }) {
 		return
 	}

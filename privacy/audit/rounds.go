@@ -31,6 +31,8 @@ type jobHistory struct {
 	// served is the digest of the float32 model of the job's newest release. Releases without a
 	// published variant are ignored.
 	served [32]byte
+	// unapproved lists the job's releases that were held after its last approval.
+	unapproved []uint64
 	// baseline is the digest of the float32 model that this job must outperform. Another job
 	// released that model; see the Baseline record.
 	baseline  [32]byte
@@ -475,13 +477,14 @@ func (j *jobHistory) mayRelease(round uint64) bool {
 // wasEvaluated reports whether the given variants are exactly those that the evaluation round
 // measured for the model of training round `round`. An evaluation round may measure the models of
 // two training rounds. In that case, j.candidates lists the variants of the later model first.
-func (j *jobHistory) wasEvaluated(round uint64, variants []Variant) bool {
+// `rival` is true if the last candidate is a release, with which the release gate compares the model.
+func (j *jobHistory) wasEvaluated(round uint64, variants []Variant, rival bool) bool {
 	from := 0
 	if round != j.trained {
 		from = 1 + slices.Index(j.candidates[1:], j.roundModels[round])
 	}
 	own := j.candidates[from:]
-	if last := len(own) - 1; last > 0 && own[last] == j.baseline {
+	if last := len(own) - 1; last > 0 && (rival || own[last] == j.baseline) {
 		own = own[:last]
 	}
 	if other := slices.IndexFunc(own[1:], j.madeByRound); other >= 0 {
@@ -531,7 +534,7 @@ func (h *history) release(r *Released) error {
 		return fmt.Errorf("the first variant of release %d of model %s is not the model that round %d "+
 			"produced",
 			r.Version, r.Model, r.Round)
-	case j.candidates != nil && !j.wasEvaluated(r.Round, r.Variants):
+	case j.candidates != nil && !j.wasEvaluated(r.Round, r.Variants, h.releasedFiles[j.candidates[len(j.candidates)-1]]):
 		return fmt.Errorf("release %d of model %s: the variants differ from those that were evaluated",
 			r.Version, r.Model)
 	}

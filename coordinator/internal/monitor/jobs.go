@@ -3,6 +3,7 @@ package monitor
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -42,7 +43,12 @@ func (a *assessor) checkJob(j *state.Job) {
 		}
 		return
 	}
-	if j.State == state.JobFinished && !a.isSuperseded(j, spec.Model) {
+	if held, ok := s.HeldRelease(j); ok && awaitsRelease(s, j, held) {
+		add(overview.Stalled, fmt.Sprintf("made release %d, which is held because %s", held.Version,
+			held.Hold.Why), advice.New("to serve it anyway, run ",
+			advice.Choir("model release MODEL --version N", held.Model, held.Version), "; to discard it, run ",
+			advice.Choir("model delete MODEL --version N", held.Model, held.Version)))
+	} else if j.State == state.JobFinished && !a.isSuperseded(j, spec.Model) {
 		if made, ok := s.Made(j); ok && made.Withheld() != "" {
 			add(overview.Stalled, "has published no release: "+made.Withheld(), advice.New(
 				addValidationRows, ", then run ", advice.Choir("job continue JOB --rounds 1", j.Name),
@@ -210,4 +216,12 @@ func fixForEndedJob(j *state.Job) advice.Text {
 	}
 	return advice.New("fix the cause and run ", advice.Choir("job continue JOB", j.Name), "; or ",
 		giveUp)
+}
+
+// awaitsRelease reports whether a person must decide about a job's held release. Nobody has to if a
+// newer release is served, or if a recurring job has a release of its own and just tries again.
+func awaitsRelease(s *state.State, j *state.Job, held state.Release) bool {
+	served, _ := s.Newest(held.Model)
+	retries := j.Wakes > 0 && !j.Served.IsZero()
+	return served.Version < held.Version && !retries && j.Halted == "" && j.State != state.JobStopped
 }

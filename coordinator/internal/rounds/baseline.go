@@ -3,9 +3,6 @@ package rounds
 import (
 	"context"
 
-	"choir.example/internal/data/schemas"
-	"choir.example/internal/job/capability"
-	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -48,9 +45,8 @@ func (rs *Rounds) baseline(
 	if !ok {
 		return nil, nil
 	}
-	b, j := &choirv1.Baseline{Version: r.Version}, s.Jobs[p.spec.Name]
-	privateOnly := j == nil && s.AvoidsPlain(p.spec) || j != nil && j.PrivateOnly
-	if r.Deleted || privateOnly && !s.IsPrivate(r) {
+	b := &choirv1.Baseline{Version: r.Version}
+	if r.Deleted || ignoresPlain(s, p, r) {
 		return b, nil
 	}
 	m, err := rs.LoadModel(ctx, r.Variants[0].Blob)
@@ -59,20 +55,7 @@ func (rs *Rounds) baseline(
 	}
 	sameSchema := p.Schema == nil && m.Schema == nil || schemaDifference(p.Schema, m.Schema) == ""
 	sameNetwork := sameParameters(p.Network, m.Network)
-	// Models with different architectures can be compared only if choir can run both of them
-	// itself. An external trainer can run only its own architecture, which for an adapter
-	// includes a digest of its configuration and base model.
-	native := capability.Check(capability.Part{Needs: capability.Native},
-		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
-	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
-	// Two recommenders cannot be compared if one recommends items that a customer already has and
-	// the other does not. They would be evaluated on different purchases. The same holds if only one
-	// of them predicts baskets or events.
-	if p.Network.Repeats() != m.Network.Repeats() ||
-		p.Declared.Family.Baskets != family.Part(m.Network.Family()).Baskets ||
-		schemas.IsEventLog(p.Schema) != schemas.IsEventLog(m.Schema) {
-		b.Comparable = false
-	}
+	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && p.whyOtherKind(m) == ""
 	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {
 		m = grown
 	} else if !sameSchema || !sameNetwork || p.checkImported(m) != nil ||

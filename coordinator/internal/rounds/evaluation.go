@@ -53,63 +53,60 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 
 // evaluatePublic uses public or synthetic rows to evaluate a job's release candidates. The
 // candidates are the models of the last round and of the best round. The chosen model and its
-// evaluations are recorded in cmd.
+// evaluations are recorded in cmd. The result also has the served model's score.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, p *ParsedJob, cmd *choirv1.PublishRelease,
-) error {
-	vs, err := rs.candidates(ctx, j.Name)
+) (scores, error) {
+	own, err := rs.candidates(ctx, j, p)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	vs, err := rs.withRival(ctx, j, p, own)
+	if err != nil {
+		return nil, err
 	}
 	measure, err := rs.publicEvaluator(ctx, j, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	n, distances := len(p.variants()), p.Distances(len(vs))
 	var full *gate.Recorder
 	for i, v := range vs {
 		m, err := rs.LoadModel(ctx, state.Digest(v.Blob))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if m.Schema == nil {
-			return abandonf("variant %s has no schema", v.Name)
+			return nil, abandonf("variant %s has no schema", v.Name)
 		}
 		heard := gate.NewRecorder(m, m.Predictor())
 		e, err := measure(m, heard)
 		if err != nil {
-			return abandon(err)
+			return nil, abandon(err)
 		}
 		v.Evaluation = evaluationSum(0, e)
 		if i%n == 0 {
 			full = heard
 			if v.Evaluation.Baseline, err = rs.publicBaseline(ctx, p, m, &e); err != nil {
-				return err
+				return nil, err
 			}
 		} else if i < distances.Candidates() {
 			v.Evaluation.DistancePpm = gate.DistanceBetween(full, heard).Millionths()
 		}
 		if v.Evaluation.MeanRatioPpm, err = rs.meanRatio(ctx, p, m); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if i := slices.IndexFunc(vs,
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	// The slice vs holds, in this order:
-	//
-	//   - the n variants of the last round's model
-	//   - optionally, the n variants of the best round's model
-	//   - optionally, the currently served model
-	//
-	// Rounding the length down to a multiple of n excludes the served model.
-	last, best := vs[:n], vs[n:len(vs)/n*n]
+	last, best := own[:n], own[n:]
 	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
 	if len(best) > 0 && p.better(best[0], last[0]) {
 		cmd.Round, cmd.Variants = j.Best.Round, best
 	}
-	return nil
+	return publicScores(p, vs), nil
 }
 
 // meanRatio measures whether a private model's predictions are too high or too low on average. It

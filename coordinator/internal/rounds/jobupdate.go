@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
+	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -327,7 +328,7 @@ func (rs *Rounds) DescribeUpdate(
 
 // PreviewUpdate loads the served model, and predicts how a job's first run with its new settings
 // would start. It sets out.Replaces if the run's model would replace the served release without
-// being compared to it. It sets out.Anew if the run would train from scratch.
+// being compared to it, and out.Held if it would be held instead. It sets out.Anew if the run would train from scratch.
 func (rs *Rounds) PreviewUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobUpdate,
 ) error {
@@ -338,8 +339,15 @@ func (rs *Rounds) PreviewUpdate(
 	b, err := rs.baseline(ctx, p, true)
 	served, ok := s.Baseline(p.spec)
 	recalled := ok && s.IsRecalled(served)
-	out.Replaces = ok && (recalled || !b.GetComparable())
-	out.Anew = p.Schema != nil && (out.Replaces || len(b.GetStart()) == 0) &&
+	leaves := ok && (recalled || !b.GetComparable())
+	out.Replaces = leaves
+	if leaves && err == nil && protocol.ReleaseGate.In(s.Speaks()) {
+		var r rival
+		r, err = rs.rivalOf(ctx, s, p)
+		out.Replaces = r.absent
+		out.Held = r.incomparable
+	}
+	out.Anew = p.Schema != nil && (leaves || len(b.GetStart()) == 0) &&
 		(recalled || j.Update.Reshapes || ok && j.PrefersFromScratch())
 	out.Anew = out.Anew || j.Update.Restarts
 	return err

@@ -3,7 +3,6 @@ package rounds
 import (
 	"bytes"
 	"context"
-	"slices"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
@@ -15,25 +14,14 @@ import (
 //   - The variants of the last round's model.
 //   - The variants of the best round's model, if the job releases its best round and that model
 //     differs.
-//   - The served model, if the job continued training from it.
-func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Variant, error) {
-	j := rs.Replica.State().Jobs[job]
-	p, err := rs.ParsedJob(j)
-	if err != nil {
-		return nil, err
-	}
+func (rs *Rounds) candidates(
+	ctx context.Context, j *state.Job, p *ParsedJob,
+) ([]*choirv1.Variant, error) {
 	out, err := rs.storeVariants(ctx, j, p, j.Model)
 	if err != nil {
 		return nil, err
 	}
-	if out, err = rs.withBest(ctx, p, j, out); err != nil || j.Served.IsZero() {
-		return out, err
-	}
-	if slices.ContainsFunc(out,
-		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }) {
-		return out, nil
-	}
-	return append(out, &choirv1.Variant{Name: state.VariantFloat32, Blob: j.Served[:]}), nil
+	return rs.withBest(ctx, p, j, out)
 }
 
 // withBest appends the variants of the best round's model to `out`, if the job is configured to
@@ -78,11 +66,13 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	if spec.EveryMs > 0 || j.Limits.Until != 0 {
 		cmd.TimeMs = rs.Config.Now().UnixMilli()
 	}
+	var measured scores
 	if len(spec.Validation) > 0 || p.Declared.Synthetic {
-		if err := rs.evaluatePublic(ctx, j, p, cmd); err != nil {
+		if measured, err = rs.evaluatePublic(ctx, j, p, cmd); err != nil {
 			return err
 		}
 	} else {
+		measured = nodeScores(j, p)
 		winner, _, _ := j.Winner(spec)
 		names := p.variants()
 		cmd.Round, cmd.Evaluation = winner.Round, j.Closed(spec.Rounds+1).Key(job)
@@ -95,6 +85,9 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 			cmd.Variants = append(cmd.Variants,
 				&choirv1.Variant{Name: names[i], Blob: id[:], Bytes: uint64(file.Size())})
 		}
+	}
+	if err := rs.passGate(ctx, p, cmd, measured); err != nil {
+		return err
 	}
 	var files [][]byte
 	for _, v := range cmd.Variants {

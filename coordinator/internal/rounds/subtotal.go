@@ -75,7 +75,14 @@ func (rs *Rounds) candidateBlobs(
 	if len(ids) > 0 {
 		return ids, nil
 	}
-	candidates, err := rs.candidates(ctx, key.Job)
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return nil, err
+	}
+	candidates, err := rs.candidates(ctx, j, p)
+	if err == nil {
+		candidates, err = rs.withRival(ctx, j, p, candidates)
+	}
 	for _, v := range candidates {
 		ids = append(ids, v.Blob)
 	}

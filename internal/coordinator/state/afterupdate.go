@@ -17,8 +17,8 @@ import (
 //
 // While there is a mismatch, the leader converts a copy of the served release to the new settings,
 // and each run starts from that copy. If no conversion is possible, the run starts from scratch. In
-// both cases, the new model is released only if it outperforms the served release or cannot be
-// compared with it.
+// both cases, the new model must outperform the served release. If the job's rows lack inputs of
+// that release, the new model only has to pass the release gate.
 
 // Updated describes the last change to a recurring job's settings that has taken effect.
 type Updated struct {
@@ -84,8 +84,7 @@ func (j *Job) mayLeaveBaseline(r Release) bool {
 }
 
 // replaceIncomparable handles a job update that makes the job's new models incomparable with the
-// served release. It allows the job to replace that release without outperforming it. The operator
-// was warned of this when updating the job.
+// served release on the job's rows. The release gate alone then decides whether they replace it.
 func (s *State) replaceIncomparable(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) {
 	r, ok := s.Baseline(spec)
 	if !ok || j.Updated == nil || r.Version != j.Updated.Over || r.Version == j.Replaces ||

@@ -90,6 +90,8 @@ type Round struct {
 	// round that invites a sample of the nodes, which happens if the job sets a goal.
 	Spare []string `json:",omitempty"`
 
+	// HasRival is true if the last of Candidates is a release that only the release gate compares.
+	HasRival bool `json:",omitempty"`
 	// Reviewed holds the indexes in Candidates of the models that nodes compare row by row.
 	// AgainstServed is true if the last of these models is the one that nodes currently serve.
 	Reviewed      []uint32 `json:",omitempty"`

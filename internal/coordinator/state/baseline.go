@@ -61,8 +61,8 @@ func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 }
 
 // firstBaseline records which release a newly submitted recurring job must outperform. If the job's
-// models cannot be compared with the served release, the job may replace that release without a
-// comparison. The operator is assumed to have intended the replacement.
+// schema or kind of model differs from that of the served release, its model only has to pass the
+// release gate.
 func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	switch r, ok := t.Baseline(c.Spec); {
 	// Record no release to outperform if the model has no release. Also record none if a newer

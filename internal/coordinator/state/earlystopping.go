@@ -227,7 +227,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 		return Contender{}, Evaluation{}, false
 	}
 	ids, evaluations := r.Candidates, r.Evaluation
-	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
+	if last := len(ids) - 1; r.HasRival || last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
 		// The run trained on the same rows as the served model, and reproduced that model exactly.

@@ -41,8 +41,8 @@ type Evaluation struct {
 	// Distance measures how far a variant's predictions are from those of the float32 model, in
 	// millionths, or is 0 if not measured. See gate.Distance.
 	Distance uint32 `json:",omitempty"`
-	// Baseline holds the metrics of a model that ignores its inputs, on the same rows. It is for
-	// information only.
+	// Baseline holds the metrics of a model that ignores its inputs, on the same rows. Apply
+	// decides nothing with it.
 	Baseline baseline.Metrics `json:",omitzero"`
 }
 

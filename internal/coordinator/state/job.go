@@ -71,10 +71,11 @@ type Job struct {
 	// From is the blob of the model that the current run started from. It is set only if that model
 	// was derived from another job's release.
 	From Digest `json:",omitzero"`
-	// Replaces is set if the job's model cannot be compared with the release that nodes serve, for
-	// example because their schemas differ. It holds the version of that release. The job may
-	// replace this release without having better metrics.
+	// Replaces is the version of the served release if the job does not continue it, for example
+	// because their schemas differ. The job's model need not be better, but must pass the release gate.
 	Replaces uint64 `json:",omitempty"`
+	// Held is the version of the job's last release while the release gate holds it.
+	Held uint64 `json:",omitempty"`
 	// Early is the number of the last training round if training stopped early, and 0 otherwise.
 	Early uint64 `json:",omitempty"`
 	// Keep is the number of past training rounds whose models are kept. Jobs created before this

@@ -110,6 +110,7 @@ func (t *transition) decide(c *choirv1.Decide) error {
 		}
 	case audit.DecideApprove:
 		j.applyDecision(d)
+		t.approveHeld(j)
 	case audit.DecideHalt:
 		j.applyDecision(d)
 		if !j.Ended() {

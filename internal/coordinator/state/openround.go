@@ -123,6 +123,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	if err := j.resumeSubtotal(r); err != nil {
 		return err
 	}
+	r.HasRival = t.EndsWithRival(j, r.Candidates)
 	if err := j.openReview(spec, r, c); err != nil {
 		return err
 	}

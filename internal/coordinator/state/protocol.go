@@ -65,6 +65,13 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.JobSpec.gate_pruned_ppm": protocol.SmallVariants,
 	"choir.v1.JobSpec.student":         protocol.SmallVariants,
 
+	"choir.v1.PublishRelease.gate": protocol.ReleaseGate,
+	"choir.v1.GateDecision.newest": protocol.ReleaseGate,
+	"choir.v1.GateDecision.reason": protocol.ReleaseGate,
+	"choir.v1.GateDecision.cause":  protocol.ReleaseGate,
+	"choir.v1.RollBack.held":       protocol.ReleaseGate,
+	"choir.v1.Scorecard.worse":     protocol.ReleaseGate,
+
 	"choir.v1.JobSpec.canary_percent":  protocol.Rollouts,
 	"choir.v1.Command.roll_back":       protocol.Rollouts,
 	"choir.v1.RollBack.model":          protocol.Rollouts,

@@ -149,6 +149,7 @@ func (s *State) strandsNodes(o *audit.Order, speaks uint32) bool {
 
 func (t *transition) republish(r Release) error {
 	r.Version, r.Index, r.From, r.By = t.nextRelease(r.Model), t.index, r.Version, ""
+	r.Forced = false
 	return t.addRelease(r)
 }
 

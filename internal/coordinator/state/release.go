@@ -79,19 +79,26 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if err != nil {
 		return err
 	}
+	hold, err := t.readHold(spec.Model, c.Gate)
+	if err != nil {
+		return err
+	}
 	// Record the date only if the job's approval can expire. Older versions of choir recorded no
 	// date here, and their logs must replay unchanged.
 	if j.Limits.Until != 0 {
 		t.recordDate(c.TimeMs)
 	}
 	j.Unevaluated = false
+	j.Held = 0
 	label := releaseLabel(spec)
 	if spec.EveryMs > 0 {
 		if err := checkTime(c.TimeMs); err != nil {
 			return err
 		}
 		outcome, why := t.decideRelease(j, spec, c.TimeMs, served, measured[0])
-		if outcome != RunReleased {
+		// A trial that loses is discarded, because nobody asked for its model.
+		keeps := outcome == RunLost && hold != nil && !j.Plan.Trial
+		if outcome != RunReleased && !keeps {
 			t.rejected = &rejectedModel{label, j.Declared().Synthetic, measured[0].compact(label)}
 			t.finishRun(j, spec, c.TimeMs, outcome, why)
 			return nil
@@ -119,7 +126,12 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if o := t.RecallOf(rel.Blobs()...); o != nil {
 		return t.endRecalled(j.Name, o)
 	}
-	j.Release = rel.Version
+	if hold != nil && rel.Withheld() == "" {
+		rel.hold(hold)
+		j.Held = rel.Version
+	} else {
+		j.Release = rel.Version
+	}
 	if protocol.CompactState.In(t.Speaks()) && len(j.Rounds) > 0 {
 		j.editLastRound().dropHistograms()
 	}

@@ -34,6 +34,7 @@ func (t *transition) decideRelease(
 		why = reasons.New(reasons.TooFewReviews)
 	}
 	m, reviewed := j.WinnerReview(spec)
+	reviewed = reviewed && !j.Closed(spec.Rounds+1).HasRival
 	if reviewed && m.Nodes > 0 && own.primaryMetric(j.task()) != task.Unknown {
 		rows := own.Examples
 		// Evaluations also count rows with unlisted labels, which have no loss to compare.

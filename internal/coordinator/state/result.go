@@ -115,6 +115,11 @@ func (s *State) Why(j *Job) *reasons.Reason {
 	if ok && made.Withheld() != "" && (j.State == JobFinished || j.Wakes > 0) {
 		release = "nothing was published: " + made.Withheld()
 	}
-	return reasons.Join(own, reasons.Plain(release), reasons.Plain(s.restingUntil(j)),
+	var held *reasons.Reason
+	if r, ok := s.HeldRelease(j); ok {
+		held = r.WhyHeld()
+		release = ""
+	}
+	return reasons.Join(own, held, reasons.Plain(release), reasons.Plain(s.restingUntil(j)),
 		reasons.Plain(j.Halted))
 }

@@ -17,9 +17,9 @@ import (
 //   - the model that is currently served, if there is one.
 //
 // The result is empty if the job does not support reviews. The `sets` argument says whether the job
-// starts to use fixed sets in this round.
+// starts to use fixed sets in this round, and `rival` is the result of State.EndsWithRival.
 func (j *Job) Reviewable(
-	spec *choirv1.JobSpec, candidates []Digest, sets bool,
+	spec *choirv1.JobSpec, candidates []Digest, sets, rival bool,
 ) (reviewed []uint32, againstServed bool) {
 	d := j.Declared()
 	if len(candidates) == 0 || len(spec.Schema) == 0 || !d.NodesEvaluate ||
@@ -27,7 +27,8 @@ func (j *Job) Reviewable(
 		return nil, false
 	}
 	last := len(candidates) - 1
-	againstServed, reviewed = last > 0 && candidates[last] == j.Served, []uint32{0}
+	againstServed = rival || last > 0 && candidates[last] == j.Served
+	reviewed = []uint32{0}
 	best := slices.Index(candidates, j.Best.Model)
 	if jobspec.ReleasesBest(spec) && best > 0 && (best < last || !againstServed) {
 		reviewed = append(reviewed, uint32(best))
@@ -45,7 +46,7 @@ func (j *Job) openReview(spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound) 
 		return nil
 	}
 	r.BaselineCounts, r.Scorecards = c.BaselineCounts, c.Scorecards
-	r.Reviewed, r.AgainstServed = j.Reviewable(spec, r.Candidates, c.Sets)
+	r.Reviewed, r.AgainstServed = j.Reviewable(spec, r.Candidates, c.Sets, r.HasRival)
 	if !slices.Equal(c.Reviewed, r.Reviewed) {
 		return fmt.Errorf("%w: round %d lists the wrong candidate models for review; expected %v",
 			ErrFormat, r.Number,

@@ -154,12 +154,21 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 	if !ok || c.Version == 0 {
 		return fmt.Errorf("model %q has no release %d", c.Model, c.Version)
 	}
+	if c.Held {
+		return t.releaseHeld(old, c)
+	}
 	if why := t.whyNoRollback(old); why != "" {
 		return fmt.Errorf("roll %s back to release %d: %w: %s", c.Model, c.Version, ErrState, why)
 	}
+	old.Forced = false
+	return t.publishAgain(old, c)
+}
+
+// publishAgain adds a copy of an earlier release under the next version.
+func (t *transition) publishAgain(old Release, c *choirv1.RollBack) error {
 	if c.CanaryPercent > 0 && t.Ledger.Accounts[old.Job] != nil {
-		return fmt.Errorf("roll %s back to release %d: %w: a canary requires nodes to report "+
-			"evaluations, but job %s is differentially private", c.Model, c.Version, ErrState, old.Job)
+		return fmt.Errorf("publish release %d of %s again: %w: a canary requires nodes to report "+
+			"evaluations, but job %s is differentially private", c.Version, c.Model, ErrState, old.Job)
 	}
 	again := old
 	again.Version, again.Index, again.From, again.By = t.nextRelease(c.Model), t.index, c.Version, c.By
@@ -233,7 +242,7 @@ func (t *transition) addRelease(r Release) error {
 	t.Releases[r.Model] = append(slices.Clone(t.Releases[r.Model]), r)
 	if r.From > 0 || r.IsCanary() {
 		t.record(&audit.RolledOut{Model: r.Model, Version: r.Version, Percent: r.percent(), From: r.From,
-			By: r.By})
+			By: r.By, Forced: r.Forced})
 	}
 	t.record(r.record())
 	return nil

@@ -226,6 +226,8 @@ func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reaso
 	served, _ := t.Baseline(spec)
 	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: now}
 	run.Winner, run.Served, _ = j.WinnerPlace(spec)
+	// The losses of a model that the job does not continue say nothing about the job's rows.
+	run.Served = run.Served && !j.Closed(spec.Rounds+1).HasRival
 	r.End(j.Plan, run)
 	r.MayTry = r.Trials < audit.MaxTrials && (run.Released || t.whySuperseded(j, spec) == nil)
 }

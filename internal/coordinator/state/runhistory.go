@@ -88,6 +88,8 @@ func (t *transition) closeRunRecord(r *runRecord, j *Job, c *choirv1.Command) {
 	r.end(j)
 	r.Rejected = t.rejected
 	switch made, _ := t.Made(j); {
+	case j.Held > 0 && c.GetPublishRelease() != nil:
+		r.Release = j.Held
 	case made.Index == t.index:
 		r.Release = made.Version
 	case j.Ended() || r.Rejected != nil:

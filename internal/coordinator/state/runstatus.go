@@ -34,7 +34,7 @@ func (s *State) RunStatuses(j *Job, last uint32) (runs []*choirv1.RunStatus) {
 		} else if made, ok := s.Release(spec.Model, r.Release); ok && r.Release > 0 {
 			model, out.Outcome, out.Release, out.Recalled = made, RunReleased, r.Release, made.Recalled > 0
 			if why := made.Withheld(); why != "" {
-				out.Outcome, out.Release, r.Why = RunHeld, 0, reasons.Plain(why)
+				out.Outcome, out.Release, r.Why = RunHeld, 0, cmp.Or(made.WhyHeld(), reasons.Plain(why))
 			}
 		}
 		out.Reason, out.Cause = reasonpb.Encode(r.Why)

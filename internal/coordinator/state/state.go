@@ -205,6 +205,10 @@ type Release struct {
 	// again.
 	From uint64 `json:",omitempty"`
 	By   string `json:",omitempty"` // operator who requested the rollback, if any
+	// Hold says why the release gate holds the release. It is nil for any other release.
+	Hold *Hold `json:",omitempty"`
+	// Forced is true if From is a held release.
+	Forced bool `json:",omitempty"`
 	// Canary selects the nodes that receive the release. The zero value means all nodes.
 	Canary Canary `json:",omitzero"`
 

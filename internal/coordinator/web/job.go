@@ -169,7 +169,7 @@ func rollbackAfter(s *state.State, model string, version uint64) (state.Release,
 		return r.Version > version && r.From == 0 && r.Withheld() == ""
 	})
 	r, ok := s.Newest(model)
-	return r, ok && !trained && r.From > 0 && r.Version > version && version > 0 && r.Recalled == 0
+	return r, ok && !trained && r.From > 0 && !r.Forced && r.Version > version && version > 0 && r.Recalled == 0
 }
 
 // resultTiles shows the job's last release or the rollback that replaced it, and the job's current

@@ -80,6 +80,8 @@ func availability(rel state.Release) string {
 		return "recalled"
 	case rel.Deleted:
 		return "deleted"
+	case rel.Hold != nil:
+		return "held"
 	case rel.Withheld() != "":
 		return "withheld"
 	case rel.IsCanary():

@@ -1,8 +1,7 @@
 // Package baseline sends, sums and stores the comparison of a release with its baseline. Package
 // scorecard makes that comparison within nodes. Devices, older nodes and public rows have a pooled
 // baseline instead: the constant prediction, or popularity for a recommender. The baseline of a
-// text label is the untuned model. The result is for information only, and never decides whether a
-// model is released.
+// text label is the untuned model. Package releasegate holds a model that is clearly worse.
 //
 //	counts := counter.Scalars()                       // on each node
 //	b := baseline.Measure(schema, &evaluation, sum)  // on the leader; stored with the release
@@ -34,11 +33,13 @@ type Scorecard struct {
 	Model, Baseline, AveragePrecision, BaselinePrecision int64
 	Strongest                                            uint32
 	OffsetRemoved                                        bool
+	Worse                                                bool `json:",omitempty"`
 }
 
 func scorecardOf(m *choirv1.Scorecard) Scorecard {
 	return Scorecard{m.GetMetric(), m.GetVerdict(), m.GetModel(), m.GetBaseline(),
-		m.GetAveragePrecision(), m.GetBaselinePrecision(), m.GetStrongest(), m.GetOffsetRemoved()}
+		m.GetAveragePrecision(), m.GetBaselinePrecision(), m.GetStrongest(), m.GetOffsetRemoved(),
+		m.GetWorse()}
 }
 
 // Message returns nil for the zero value.
@@ -48,7 +49,7 @@ func (c Scorecard) Message() *choirv1.Scorecard {
 	}
 	return &choirv1.Scorecard{Metric: c.Metric, Verdict: c.Verdict, Model: c.Model,
 		Baseline: c.Baseline, Strongest: c.Strongest, OffsetRemoved: c.OffsetRemoved,
-		AveragePrecision: c.AveragePrecision, BaselinePrecision: c.BaselinePrecision}
+		AveragePrecision: c.AveragePrecision, BaselinePrecision: c.BaselinePrecision, Worse: c.Worse}
 }
 
 // MetricsOf converts a message, which may be nil.

@@ -93,7 +93,9 @@ func (b Metrics) WithCard(s *schemas.Schema, card, counts []int64, rows, minNode
 	}
 	c.Folds = min(int64(c.folds), b.Groups)
 	size := scorecard.SizeOf(kind, rows, b.Groups, b.RareGroups)
-	b.Scorecard = scorecardOf(c.Message(kind, scorecard.HasRareClasses(kind, labels), size))
+	rare := scorecard.HasRareClasses(kind, labels)
+	b.Scorecard = scorecardOf(c.Message(kind, rare, size))
+	b.Scorecard.Worse = size.Shortage() == nil && c.WorseBy(scorecard.GateZScore, kind, rare)
 	b.Scorecard.OffsetRemoved = c.offsets > 0
 	return b
 }

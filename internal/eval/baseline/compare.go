@@ -42,16 +42,11 @@ func (b Metrics) Compare(
 		size.Unit = "group"
 		count += " in " + format.Count(b.Groups, "group")
 	}
-	name := Name(own.Key)
 	lead := scorecard.Level
 	c := b.Scorecard
 	if i := slices.IndexFunc(metrics, func(f task.Figure) bool { return f.Key == c.Metric }); i >= 0 {
 		own, base = figure(metrics[i], c.Model), figure(metrics[i], c.Baseline)
 		lead = scorecard.Verdict(c.Verdict).Lead()
-		name = scorecard.Baseline(c.Strongest).Name(c.Metric)
-		if scorecard.Baseline(c.Strongest) != scorecard.Constant {
-			name = "the " + name + " forecast"
-		}
 	} else {
 		last := len(values) - 1
 		byMetric, byLoss := b.beatenBy(own.Key, float64(values[0])/1e6, float64(values[last])/1e6)
@@ -64,11 +59,24 @@ func (b Metrics) Compare(
 	}
 	switch scorecard.Decide(size, lead).Verdict {
 	case scorecard.NotBetter:
-		why = reasons.New(reasons.AtBaseline, name, count)
+		why = reasons.New(reasons.AtBaseline, b.Name(metrics[0].Key), count)
 	case scorecard.TooFewRows: // with enough groups, the folds are days
 		why = cmp.Or(size.Shortage(), reasons.New(reasons.TooFewPeriods, scorecard.MinGroups))
 	}
 	return own, base, why
+}
+
+// Name describes the strongest baseline, given the key of the task's primary metric.
+func (b Metrics) Name(key string) string {
+	c := b.Scorecard
+	switch strongest := scorecard.Baseline(c.Strongest); {
+	case c.Metric == "":
+		return Name(key)
+	case strongest == scorecard.Constant:
+		return strongest.Name(c.Metric)
+	default:
+		return "the " + strongest.Name(c.Metric) + " forecast"
+	}
 }
 
 // WhyUnknown explains why a release has no baseline. `synthetic` is true if the release was

@@ -86,11 +86,12 @@ func (l *Loss) Evaluate(
 	for batch := range slices.Chunk(rows, family.ChunkRows(max(width, l.outputs))) {
 		n, owned := len(batch), min(len(batch), len(has))
 		l.x, l.y, l.out = resize(l.x, n*width), resize(l.y, n), resize(l.out, n*l.outputs)
-		l.stats.RowFeatures(batch, l.x)
-		l.stats.RowLabels(batch, l.y)
+		labelled := l.adapter.jobRows(batch)
+		l.stats.RowFeatures(labelled, l.x)
+		l.stats.RowLabels(labelled, l.y)
 		l.Predict(batch, l.x, l.out)
 		if sum != nil && l.Observe != nil {
-			l.Observe(batch, has[:owned], l.out)
+			l.Observe(labelled, has[:owned], l.out)
 		}
 		task.LeaveOut(l.out, has[:owned])
 		has = has[owned:]

@@ -48,18 +48,28 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 	if m.Schema.Digest() == job.Digest() {
 		return NewLoss(m, p, unit)
 	}
-	if !Comparable(job, m.Schema) {
-		return nil, fmt.Errorf("the model's schema %s has a different label or different columns from "+
-			"the job's schema",
-			m.Schema.Name)
+	return NewLossOn(job, m, p, unit)
+}
+
+// NewLossOn is like NewLossAs, but for rows of the given schema, which has the label of
+// unit.Schema(); see OwnInputs. Inputs that the rows lack are missing.
+func NewLossOn(
+	rows *schemas.Schema, m *model.Model, p task.Predictor, unit *schemas.Statistics,
+) (*Loss, error) {
+	job := unit.Schema()
+	if why := WhyIncomparable(job, m.Schema); why != "" {
+		return nil, fmt.Errorf("the model cannot be evaluated on the job's rows: %s", why)
 	}
-	growing := *job
+	growing := *rows
 	// Set `Grow` so that out-of-range numbers are clipped when rows are converted to the model's
 	// schema.
 	growing.Grow = true
 	o := &schemaAdapter{model: m, predictor: p, job: unit,
 		terms:       schemas.NewTerms(&growing, m.Schema),
 		outputIndex: outputIndexes(m.Schema.LabelColumn(), job.LabelColumn())}
+	if rows != job {
+		o.toJob = schemas.NewTerms(&growing, job)
+	}
 	l, err := NewLoss(&model.Model{Network: m.Network, Schema: job, Statistics: unit}, o, unit)
 	if err != nil {
 		return nil, err
@@ -78,6 +88,8 @@ type schemaAdapter struct {
 	predictor task.Predictor
 	job       *schemas.Statistics
 	terms     *schemas.Terms
+	// toJob converts the rows to the job's schema. It is nil if they already have it.
+	toJob *schemas.Terms
 	// outputIndex maps each class or item in the job's schema to the model's output for it, or to
 	// -1 if the model has none. It is nil for other kinds of label.
 	outputIndex []int
@@ -123,6 +135,18 @@ func (o *schemaAdapter) read(rows []schemas.Row) {
 		o.terms.Into(row, rows[i])
 		o.model.Statistics.Features(row, o.x[i*width:][:width])
 	}
+}
+
+// jobRows returns the rows in the job's schema.
+func (o *schemaAdapter) jobRows(rows []schemas.Row) []schemas.Row {
+	if o == nil || o.toJob == nil {
+		return rows
+	}
+	out := make([]schemas.Row, len(rows))
+	for i, row := range rows {
+		out[i] = o.toJob.Convert(row)
+	}
+	return out
 }
 
 // unknownLogit is the logit for a class or item that is not in the model's vocabulary.

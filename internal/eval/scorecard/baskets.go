@@ -178,3 +178,6 @@ func (s Slice) Compare(with, without []basket.Outcome, level float64) *Gain {
 	}
 	return g
 }
+
+// Phrase names the baseline in a sentence, such as "recommending the most popular items".
+func (b *BasketBaseline) Phrase() string { return b.phrase }

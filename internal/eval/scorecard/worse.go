@@ -11,6 +11,8 @@ import (
 const (
 	// worseZScore is high, because every node is tested every day, and the result is a critical alert.
 	worseZScore = 4.5
+	// GateZScore replaces worseZScore in the release gate, which tests each model once.
+	GateZScore = 3
 	// worseBy is the smallest gap to the baseline, as a fraction of the baseline's metric.
 	worseBy = .1
 	// minShareGap is the smallest gap in a metric between 0 and 1. Reports round these to 0.01.
@@ -30,7 +32,10 @@ type Result struct {
 
 // ClearlyWorse reports whether the model is clearly worse than its baseline. It treats the two as
 // independent, which overstates the noise if they err on the same rows.
-func (r Result) ClearlyWorse() bool {
+func (r Result) ClearlyWorse() bool { return r.WorseBy(worseZScore) }
+
+// WorseBy is ClearlyWorse with another number of standard errors.
+func (r Result) WorseBy(z float64) bool {
 	n, variance := r.Weight, 0.
 	switch r.Metric {
 	case "auc":
@@ -45,27 +50,32 @@ func (r Result) ClearlyWorse() bool {
 	default:
 		variance = r.Model*(1-r.Model) + r.Baseline*(1-r.Baseline)
 	}
-	return n > 0 && r.worse(math.Sqrt(variance/n), int64(n))
+	return n > 0 && r.worse(z, math.Sqrt(variance/n), int64(n))
 }
 
 // worse is ClearlyWorse for a known standard error of the gap, from n independent observations.
-func (r Result) worse(stdErr float64, n int64) bool {
+func (r Result) worse(z, stdErr float64, n int64) bool {
 	if r.Metric == "rmse" || r.Metric == CrossEntropy {
 		return eval.CompareMeans(r.Baseline, r.Model, stdErr, n).
-			Worse(worseZScore, eval.MinEffect{Relative: worseBy})
+			Worse(z, eval.MinEffect{Relative: worseBy})
 	}
 	return eval.CompareMeans(1-r.Baseline, 1-r.Model, stdErr, n).
-		Worse(worseZScore, eval.MinEffect{Absolute: max(worseBy*r.Baseline, minShareGap)})
+		Worse(z, eval.MinEffect{Absolute: max(worseBy*r.Baseline, minShareGap)})
 }
 
 // ClearlyWorse is Result.ClearlyWorse for a card with variances. The arguments are as for Message.
 func (c Card) ClearlyWorse(kind schemas.Kind, rareClasses bool) bool {
+	return c.WorseBy(worseZScore, kind, rareClasses)
+}
+
+// WorseBy is ClearlyWorse with another number of standard errors.
+func (c Card) WorseBy(z float64, kind schemas.Kind, rareClasses bool) bool {
 	s := c.headline(kind, rareClasses)
 	if !s.Gain.ClearlyBelow() {
 		return false
 	}
 	stdErr := (*s.Gain.High - s.Gain.Value) / eval.StudentCritical(Confidence, float64(c.Folds-1))
-	return Result{Metric: s.Metric.Key, Model: s.Model, Baseline: s.Baseline}.worse(stdErr, c.Folds)
+	return Result{Metric: s.Metric.Key, Model: s.Model, Baseline: s.Baseline}.worse(z, stdErr, c.Folds)
 }
 
 // headline returns the summary of the metric that Message reports.

@@ -169,6 +169,9 @@ func describeControl(r *audit.JobControlled) string {
 
 func describeRollout(r *audit.RolledOut) string {
 	switch {
+	case r.From > 0 && r.Forced:
+		return fmt.Sprintf("released the held release %d of model %s (as release %d, for %d %% of the nodes)",
+			r.From, r.Model, r.Version, r.Percent)
 	case r.From > 0:
 		return fmt.Sprintf("rolled model %s back to release %d (republished as release %d, for %d %% "+
 			"of the nodes)",

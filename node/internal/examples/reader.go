@@ -9,6 +9,7 @@ import (
 	"hash"
 	"maps"
 	"math"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/datasets"
@@ -155,6 +156,39 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 // accept.
 func (r *Reader) Intersect(other *Reader) {
 	r.second, other.second = other.conversion, r.conversion
+}
+
+// SameRowsAs returns a reader of the same validation rows, in the same order, for a schema with the
+// same label. It returns nil if the table cannot supply all of these rows in that schema.
+func (r *Reader) SameRowsAs(schema *schemas.Schema) (*Reader, error) {
+	own := r.snapshot.Schema()
+	if own.Grow { // a value that the schema does not list must not exclude its row
+		lenient := *schema
+		lenient.Columns = slices.Clone(schema.Columns)
+		for i := range lenient.Columns {
+			c := &lenient.Columns[i]
+			c.Required = c.Required && !(c.Feature() && c.Name != schema.Label)
+		}
+		schema = &lenient
+	}
+	if store.Misfit(own, schema) != "" {
+		return nil, nil
+	}
+	other, err := r.As(schema)
+	if err != nil {
+		return nil, err
+	}
+	other.second = r.conversion
+	other.limits = map[store.Part]int{store.Validation: r.rowLimit(store.Validation)}
+	want, err := r.Count(store.Validation)
+	if err != nil {
+		return nil, err
+	}
+	got, err := other.Count(store.Validation)
+	if err != nil || got != want {
+		return nil, err
+	}
+	return other, nil
 }
 
 // Close closes the snapshot.

@@ -40,6 +40,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	c, head := candidate{ReleaseRef: ref}, f.Witness.Request()
 	take := func(answer *choirv1.Release, address string) (err error) {
 		c.rollback = answer.From > 0 || again
+		c.forced = answer.Forced
 		if c.basis, err = acceptance.BasisOf(answer); err != nil {
 			f.warnOnce(ref, "a coordinator sent an invalid description of the range of rows used for "+
 				"the release", "address", address,
@@ -198,6 +199,7 @@ type candidate struct {
 	variant  string // name of the downloaded variant; empty if the file is from refusedPath
 	basis    acceptance.Basis
 	rollback bool
+	forced   bool // an operator has published the release although the release gate held it
 	// `kept` is true if the node rejected this release earlier and is now evaluating it again. The
 	// model file is then already on disk, at the path that refusedPath returns.
 	kept bool
@@ -303,11 +305,14 @@ func (f *Follower) verify(ctx context.Context, m *model.Model, c candidate, s si
 		return transport.Permanent(refusal.Because(fmt.Errorf("self-test failed: %w", err),
 			reasons.SelfTestFailed))
 	}
-	if c.rollback {
+	if c.rollback && !c.forced {
 		return nil
 	}
 	if err := f.checkLabel(m); err != nil {
 		return transport.Permanent(refusal.Because(err, reasons.OtherLabel))
+	}
+	if c.forced {
+		return nil
 	}
 	collect()
 	err := f.Evaluator.CheckWorse(ctx, m, c.Version, c.basis)

@@ -67,19 +67,19 @@ func (w *Trainer) review(
 		return e, err
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
-	loss, err := review.NewLossAs(m, p, r.unit)
+	rows, loss, err := w.lossOnOwnInputs(s, m, p, r.unit)
 	if err == nil && r.scores {
-		err = r.cards.observe(w.rows, s, m, loss)
+		err = r.cards.observe(w.rows, s, m, loss, rows == w.rows)
 	}
 	if err != nil {
 		return e, err
 	}
 	var ages [review.Bands]eval.Sample
 	var losses, kept []float32
-	dated, byPeriod := w.rows.DatedSchema(), eval.ByPeriod{}
+	dated, byPeriod := rows.DatedSchema(), eval.ByPeriod{}
 	periods, clusters := schemas.PeriodsOf(dated), schemas.NewClusterCounter(dated)
 	r.periods = nil
-	err = w.rows.ByAge(func(band int, inEvalWindow bool, c examples.Chunk) error {
+	err = rows.ByAge(func(band int, inEvalWindow bool, c examples.Chunk) error {
 		var sum *model.Evaluation
 		if inEvalWindow {
 			sum = &e
@@ -109,6 +109,25 @@ func (w *Trainer) review(
 	r.add(t, ages, kept, loss.MinEffect())
 	err = w.addMisses(s, &e)
 	return e, err
+}
+
+// lossOnOwnInputs returns the loss of model m, and the reader of the rows to pass to it. These are the
+// job's rows. If m reads columns or values that the job's schema lacks, they have m's own inputs.
+func (w *Trainer) lossOnOwnInputs(
+	s *ParsedJob, m *model.Model, p task.Predictor, unit *schemas.Statistics,
+) (*examples.Reader, *review.Loss, error) {
+	if inputs := review.OwnInputs(s.Schema, m.Schema); inputs != nil {
+		rows, err := w.rows.SameRowsAs(inputs)
+		if err != nil {
+			return nil, nil, err
+		}
+		if rows != nil {
+			loss, err := review.NewLossOn(inputs, m, p, unit)
+			return rows, loss, err
+		}
+	}
+	loss, err := review.NewLossAs(m, p, unit)
+	return w.rows, loss, err
 }
 
 // add records the next model's losses: by age band, and for each row in the evaluation window.

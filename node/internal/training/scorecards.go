@@ -55,9 +55,10 @@ func (c *scorecards) readTraining(rows *examples.Reader, s *ParsedJob) error {
 
 // observe starts the sheet of the shared model m. It scores the outputs that `loss` computes for
 // the evaluation, so the model does not run on those rows again. The offset follows settings alone:
-// whether the node serves a personal model depends on its rows.
+// whether the node serves a personal model depends on its rows. The sheet stays empty unless the
+// loss reads the job's own rows (`jobRows`).
 func (c *scorecards) observe(
-	rows *examples.Reader, s *ParsedJob, m *model.Model, loss *review.Loss,
+	rows *examples.Reader, s *ParsedJob, m *model.Model, loss *review.Loss, jobRows bool,
 ) error {
 	if err := c.readTraining(rows, s); err != nil {
 		return err
@@ -66,6 +67,10 @@ func (c *scorecards) observe(
 	scorer.Task, scorer.Stats, scorer.Outputs = loss.Form()
 	sheet := scoreSheet{scorer.NewValidationSheet(c.known),
 		c.personalises && personal.SupportsModel(m)}
+	if !jobRows {
+		c.sheets = append(c.sheets, sheet)
+		return nil
+	}
 	var pending []float32
 	scored := func(_ scorecard.Batch, _, out []float32) { pending = pending[copy(out, pending):] }
 	if sheet.offsetRemoved {

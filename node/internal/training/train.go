@@ -366,7 +366,7 @@ func (w *Trainer) decodeModel(
 		w.file = body
 	}
 	if m.Schema != nil && (schema == nil || m.Schema.Digest() != schema.Digest() &&
-		!(older && review.Comparable(schema, m.Schema))) {
+		!(older && review.WhyIncomparable(schema, m.Schema) == "")) {
 		return nil, fmt.Errorf("model %x is for schema %s, which differs from the job's", id,
 			m.Schema.Name)
 	}

@@ -5859,6 +5859,8 @@ type Release struct {
 	From     uint64  `protobuf:"varint,20,opt,name=from,proto3" json:"from,omitempty"`         // earlier release whose model this release reuses; 0 if it has its own model
 	By       string  `protobuf:"bytes,21,opt,name=by,proto3" json:"by,omitempty"`              // operator who requested the release; empty if the job published it
 	Canary   *Canary `protobuf:"bytes,22,opt,name=canary,proto3" json:"canary,omitempty"`      // absent if the release goes to all nodes
+	Held     string  `protobuf:"bytes,26,opt,name=held,proto3" json:"held,omitempty"`          // why the release gate holds this release; empty if it does not
+	Forced   bool    `protobuf:"varint,27,opt,name=forced,proto3" json:"forced,omitempty"`     // true if `from` is a held release, which an operator has published regardless
 	// Percentage of weights that pruned-int8 removes. It is 0 if there is no such variant or the job
 	// has been deleted.
 	PrunePercent uint32 `protobuf:"varint,23,opt,name=prune_percent,json=prunePercent,proto3" json:"prune_percent,omitempty"`
@@ -5999,6 +6001,20 @@ func (x *Release) GetCanary() *Canary {
 		return x.Canary
 	}
 	return nil
+}
+
+func (x *Release) GetHeld() string {
+	if x != nil {
+		return x.Held
+	}
+	return ""
+}
+
+func (x *Release) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
 }
 
 func (x *Release) GetPrunePercent() uint32 {
@@ -6588,6 +6604,7 @@ type Scorecard struct {
 	// Only for a rare boolean label: the average precision of the model and of the baseline.
 	AveragePrecision  int64 `protobuf:"varint,7,opt,name=average_precision,json=averagePrecision,proto3" json:"average_precision,omitempty"`
 	BaselinePrecision int64 `protobuf:"varint,8,opt,name=baseline_precision,json=baselinePrecision,proto3" json:"baseline_precision,omitempty"`
+	Worse             bool  `protobuf:"varint,9,opt,name=worse,proto3" json:"worse,omitempty"` // true if the model is so far behind the baseline that the release gate holds it
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -6676,6 +6693,13 @@ func (x *Scorecard) GetBaselinePrecision() int64 {
 		return x.BaselinePrecision
 	}
 	return 0
+}
+
+func (x *Scorecard) GetWorse() bool {
+	if x != nil {
+		return x.Worse
+	}
+	return false
 }
 
 // Standing compares a release with its baseline. It is for information only.
@@ -10086,6 +10110,8 @@ type RollBackRequest struct {
 	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`                                  // the release whose model is republished
 	CanaryPercent uint32                 `protobuf:"varint,3,opt,name=canary_percent,json=canaryPercent,proto3" json:"canary_percent,omitempty"` // percentage of the nodes that receive it first; 0 means all
+	// Publishes a held release. If canary_percent is 0, that of the release's job applies.
+	Held          bool `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10139,6 +10165,13 @@ func (x *RollBackRequest) GetCanaryPercent() uint32 {
 		return x.CanaryPercent
 	}
 	return 0
+}
+
+func (x *RollBackRequest) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
 }
 
 type ListReleasesRequest struct {
@@ -10488,7 +10521,8 @@ type JobUpdate struct {
 	// Differences from the job's current settings; empty if no update is pending.
 	Changes  []*JobChange `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
 	Anew     bool         `protobuf:"varint,2,opt,name=anew,proto3" json:"anew,omitempty"`         // true if the next run collects statistics and trains a new model from scratch
-	Replaces bool         `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"` // true if the new model cannot be compared with the served model
+	Replaces bool         `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"` // true if the new model replaces the served one without a comparison
+	Held     string       `protobuf:"bytes,7,opt,name=held,proto3" json:"held,omitempty"`          // why the new model will be held; empty if it can be compared
 	// What else must happen before the update takes effect, and how to make it happen.
 	Waits         string       `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"`
 	BeginsMs      int64        `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // Unix time of the first run with the new settings; 0 if not yet known
@@ -10548,6 +10582,13 @@ func (x *JobUpdate) GetReplaces() bool {
 		return x.Replaces
 	}
 	return false
+}
+
+func (x *JobUpdate) GetHeld() string {
+	if x != nil {
+		return x.Held
+	}
+	return ""
 }
 
 func (x *JobUpdate) GetWaits() string {
@@ -10717,6 +10758,7 @@ func (x *GetJobRequest) GetRuns() uint32 {
 
 type JobStatus struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
+	Held    uint64                 `protobuf:"varint,440,opt,name=held,proto3" json:"held,omitempty"` // version of the job's last release if the release gate holds it, or else 0
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	State   string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // queued, running, resting, paused, stopped, finished, failed
 	Reason  string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -10808,6 +10850,13 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
 	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+}
+
+func (x *JobStatus) GetHeld() uint64 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
 }
 
 func (x *JobStatus) GetName() string {
@@ -16443,6 +16492,7 @@ type PublishRelease struct {
 	// that model.
 	Served        *EvaluationSum `protobuf:"bytes,21,opt,name=served,proto3" json:"served,omitempty"`
 	Spent         string         `protobuf:"bytes,22,opt,name=spent,proto3" json:"spent,omitempty"` // why a private job ended before its last round
+	Gate          *GateDecision  `protobuf:"bytes,23,opt,name=gate,proto3" json:"gate,omitempty"`   // absent before protocol 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16540,6 +16590,74 @@ func (x *PublishRelease) GetSpent() string {
 	return ""
 }
 
+func (x *PublishRelease) GetGate() *GateDecision {
+	if x != nil {
+		return x.Gate
+	}
+	return nil
+}
+
+// GateDecision says whether a job's model is held instead of published.
+type GateDecision struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Newest        uint64                 `protobuf:"varint,1,opt,name=newest,proto3" json:"newest,omitempty"` // version of the newest published release when the leader decided; 0 if none
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`  // why the model is held; empty if it is not
+	Cause         *Reason                `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GateDecision) Reset() {
+	*x = GateDecision{}
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GateDecision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GateDecision) ProtoMessage() {}
+
+func (x *GateDecision) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GateDecision.ProtoReflect.Descriptor instead.
+func (*GateDecision) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+}
+
+func (x *GateDecision) GetNewest() uint64 {
+	if x != nil {
+		return x.Newest
+	}
+	return 0
+}
+
+func (x *GateDecision) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *GateDecision) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 type RecordIncident struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -16553,7 +16671,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16565,7 +16683,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16578,7 +16696,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -16625,7 +16743,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16637,7 +16755,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16650,7 +16768,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -16669,7 +16787,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16681,7 +16799,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16694,7 +16812,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -16714,7 +16832,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16726,7 +16844,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16739,7 +16857,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -16765,7 +16883,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16777,7 +16895,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16790,7 +16908,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -16810,7 +16928,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16822,7 +16940,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16835,7 +16953,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -16855,7 +16973,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16867,7 +16985,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16880,7 +16998,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -16912,7 +17030,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16924,7 +17042,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16937,7 +17055,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -17001,7 +17119,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17013,7 +17131,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17026,7 +17144,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -17069,7 +17187,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17081,7 +17199,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17094,7 +17212,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -17123,7 +17241,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17135,7 +17253,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17148,7 +17266,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -17195,7 +17313,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17207,7 +17325,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17220,7 +17338,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -17314,7 +17432,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17326,7 +17444,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17339,7 +17457,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -17389,7 +17507,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17401,7 +17519,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17414,7 +17532,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -17452,7 +17570,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17464,7 +17582,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17477,7 +17595,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *EndJob) GetJob() string {
@@ -17543,7 +17661,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17555,7 +17673,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17568,7 +17686,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -17625,7 +17743,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17637,7 +17755,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17650,7 +17768,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -17685,7 +17803,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17697,7 +17815,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17710,7 +17828,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -17739,7 +17857,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17751,7 +17869,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17764,7 +17882,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -17802,7 +17920,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17814,7 +17932,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17827,7 +17945,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -17870,7 +17988,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17882,7 +18000,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17895,7 +18013,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -17926,7 +18044,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17938,7 +18056,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17951,7 +18069,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -17989,13 +18107,14 @@ type RollBack struct {
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`                                  // the earlier release
 	CanaryPercent uint32                 `protobuf:"varint,3,opt,name=canary_percent,json=canaryPercent,proto3" json:"canary_percent,omitempty"` // percentage of the nodes that receive it first; 0 means all
 	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`                                             // name of the operator who requested the rollback
+	Held          bool                   `protobuf:"varint,5,opt,name=held,proto3" json:"held,omitempty"`                                        // true if the earlier release is held, and is now published regardless
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18007,7 +18126,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18020,7 +18139,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *RollBack) GetModel() string {
@@ -18051,6 +18170,13 @@ func (x *RollBack) GetBy() string {
 	return ""
 }
 
+func (x *RollBack) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
 // PromoteRelease rolls out a canary release to all nodes.
 type PromoteRelease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18064,7 +18190,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18076,7 +18202,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18089,7 +18215,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -18131,7 +18257,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18143,7 +18269,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18156,7 +18282,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -18184,7 +18310,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18196,7 +18322,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18209,7 +18335,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -18233,7 +18359,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18245,7 +18371,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18258,7 +18384,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -18289,7 +18415,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18301,7 +18427,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18314,7 +18440,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -18349,7 +18475,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18361,7 +18487,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18374,7 +18500,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -18402,7 +18528,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18414,7 +18540,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18427,7 +18553,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -18452,7 +18578,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18464,7 +18590,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18477,7 +18603,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 type ListOrdersRequest struct {
@@ -18490,7 +18616,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18502,7 +18628,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18515,7 +18641,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -18543,7 +18669,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18555,7 +18681,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18568,7 +18694,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -18604,7 +18730,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18616,7 +18742,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18629,7 +18755,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *MovedNode) GetName() string {
@@ -18667,7 +18793,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18679,7 +18805,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18692,7 +18818,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -18745,7 +18871,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18757,7 +18883,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18770,7 +18896,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -18836,7 +18962,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18848,7 +18974,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18861,7 +18987,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -18905,7 +19031,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18917,7 +19043,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18930,7 +19056,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -18967,7 +19093,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18979,7 +19105,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18992,7 +19118,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -19040,7 +19166,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19052,7 +19178,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19065,7 +19191,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -19091,7 +19217,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19103,7 +19229,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19116,7 +19242,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -19138,7 +19264,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19150,7 +19276,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19163,7 +19289,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -19183,7 +19309,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19195,7 +19321,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19208,7 +19334,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -19234,7 +19360,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19246,7 +19372,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19259,7 +19385,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -19302,7 +19428,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19314,7 +19440,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19327,7 +19453,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -19361,7 +19487,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19373,7 +19499,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19386,7 +19512,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -19453,7 +19579,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19465,7 +19591,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19478,7 +19604,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -19557,7 +19683,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19569,7 +19695,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19582,7 +19708,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -19632,7 +19758,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19644,7 +19770,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19657,7 +19783,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -19694,7 +19820,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19706,7 +19832,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19719,7 +19845,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -19763,7 +19889,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19775,7 +19901,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19788,7 +19914,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -19829,7 +19955,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19841,7 +19967,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19854,7 +19980,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *OddNode) GetNode() string {
@@ -19891,7 +20017,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19903,7 +20029,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19916,7 +20042,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -19979,7 +20105,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19991,7 +20117,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20004,7 +20130,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -20033,7 +20159,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20045,7 +20171,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20058,7 +20184,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -20094,7 +20220,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20106,7 +20232,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20119,7 +20245,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -20161,7 +20287,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20173,7 +20299,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20186,7 +20312,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -20276,7 +20402,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20288,7 +20414,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20301,7 +20427,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -20426,7 +20552,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20438,7 +20564,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20451,7 +20577,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -20505,7 +20631,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20517,7 +20643,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20530,7 +20656,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -20576,7 +20702,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20588,7 +20714,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20601,7 +20727,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 type Overview struct {
@@ -20624,7 +20750,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20636,7 +20762,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20649,7 +20775,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *Overview) GetCluster() string {
@@ -20739,7 +20865,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20751,7 +20877,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20764,7 +20890,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -20791,7 +20917,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20803,7 +20929,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20816,7 +20942,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -20913,7 +21039,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20925,7 +21051,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20938,7 +21064,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -21107,7 +21233,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21119,7 +21245,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21132,7 +21258,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -21174,7 +21300,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21186,7 +21312,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21199,7 +21325,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -21242,7 +21368,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21254,7 +21380,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21267,7 +21393,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *Concern) GetKind() string {
@@ -21820,7 +21946,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05fleet\x18\x03 \x01(\bR\x05fleet\x12\x1c\n" +
 	"\talgorithm\x18\x04 \x01(\bR\talgorithm\x12.\n" +
-	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\x88\x06\n" +
+	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xb4\x06\n" +
 	"\aRelease\x12,\n" +
 	"\x04head\x18P \x01(\v2\x18.choir.v1.ProveHeadReplyR\x04head\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
@@ -21836,7 +21962,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\brecalled\x187 \x01(\x04R\brecalled\x12\x12\n" +
 	"\x04from\x18\x14 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02by\x18\x15 \x01(\tR\x02by\x12(\n" +
-	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\x12#\n" +
+	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\x12\x12\n" +
+	"\x04held\x18\x1a \x01(\tR\x04held\x12\x16\n" +
+	"\x06forced\x18\x1b \x01(\bR\x06forced\x12#\n" +
 	"\rprune_percent\x18\x17 \x01(\rR\fprunePercent\x12+\n" +
 	"\x05fleet\x18\x18 \x03(\v2\x15.choir.v1.UptakeGroupR\x05fleet\x12\x1c\n" +
 	"\talgorithm\x18\x19 \x01(\fR\talgorithm\x126\n" +
@@ -21895,7 +22023,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x01(\x03R\x06groups\x12\x1f\n" +
 	"\vrare_groups\x18\x04 \x01(\x03R\n" +
 	"rareGroups\x121\n" +
-	"\tscorecard\x18\x05 \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\"\x90\x02\n" +
+	"\tscorecard\x18\x05 \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\"\xa6\x02\n" +
 	"\tScorecard\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\x03R\x05model\x12\x1a\n" +
@@ -21904,7 +22032,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\averdict\x18\x05 \x01(\tR\averdict\x12%\n" +
 	"\x0eoffset_removed\x18\x06 \x01(\bR\roffsetRemoved\x12+\n" +
 	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
-	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\"\xa1\x03\n" +
+	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\x12\x14\n" +
+	"\x05worse\x18\t \x01(\bR\x05worse\"\xa1\x03\n" +
 	"\bStanding\x12(\n" +
 	"\x06metric\x18\x01 \x01(\v2\x10.choir.v1.FigureR\x06metric\x12,\n" +
 	"\bbaseline\x18\x02 \x01(\v2\x10.choir.v1.FigureR\bbaseline\x12!\n" +
@@ -22162,11 +22291,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04body\"<\n" +
 	"\x0ePromoteRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"h\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"|\n" +
 	"\x0fRollBackRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12%\n" +
-	"\x0ecanary_percent\x18\x03 \x01(\rR\rcanaryPercent\"Q\n" +
+	"\x0ecanary_percent\x18\x03 \x01(\rR\rcanaryPercent\x12\x12\n" +
+	"\x04held\x18\x04 \x01(\bR\x04held\"Q\n" +
 	"\x13ListReleasesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -22195,11 +22325,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
 	"\bwarnings\x18Q \x03(\tR\bwarnings\x12\x17\n" +
-	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"\x86\x02\n" +
+	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"\x9a\x02\n" +
 	"\tJobUpdate\x12-\n" +
 	"\achanges\x18\x01 \x03(\v2\x13.choir.v1.JobChangeR\achanges\x12\x12\n" +
 	"\x04anew\x18\x02 \x01(\bR\x04anew\x12\x1a\n" +
-	"\breplaces\x18\x03 \x01(\bR\breplaces\x12\x14\n" +
+	"\breplaces\x18\x03 \x01(\bR\breplaces\x12\x12\n" +
+	"\x04held\x18\a \x01(\tR\x04held\x12\x14\n" +
 	"\x05waits\x18\x04 \x01(\tR\x05waits\x12\x1b\n" +
 	"\tbegins_ms\x18\x05 \x01(\x03R\bbeginsMs\x12\x1a\n" +
 	"\brepeated\x18\x06 \x01(\bR\brepeated\x122\n" +
@@ -22213,8 +22344,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
 	"\achanges\x18\x04 \x01(\bR\achanges\x12\x13\n" +
-	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xab\r\n" +
-	"\tJobStatus\x12\x12\n" +
+	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xc0\r\n" +
+	"\tJobStatus\x12\x13\n" +
+	"\x04held\x18\xb8\x03 \x01(\x04R\x04held\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
@@ -22748,7 +22880,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04skip\x18\x06 \x01(\bR\x04skip\x12\x18\n" +
 	"\awrapped\x18\a \x01(\bR\awrapped\x12\x17\n" +
 	"\atime_ms\x18P \x01(\x03R\x06timeMs\x12'\n" +
-	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\xaf\x02\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\xdb\x02\n" +
 	"\x0ePublishRelease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x122\n" +
@@ -22762,7 +22894,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04term\x18\x06 \x01(\x04R\x04term\x12\x17\n" +
 	"\atime_ms\x18\x14 \x01(\x03R\x06timeMs\x12/\n" +
 	"\x06served\x18\x15 \x01(\v2\x17.choir.v1.EvaluationSumR\x06served\x12\x14\n" +
-	"\x05spent\x18\x16 \x01(\tR\x05spent\"\x90\x01\n" +
+	"\x05spent\x18\x16 \x01(\tR\x05spent\x12*\n" +
+	"\x04gate\x18\x17 \x01(\v2\x16.choir.v1.GateDecisionR\x04gate\"f\n" +
+	"\fGateDecision\x12\x16\n" +
+	"\x06newest\x18\x01 \x01(\x04R\x06newest\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12&\n" +
+	"\x05cause\x18\x03 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\x90\x01\n" +
 	"\x0eRecordIncident\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -22872,12 +23009,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12\x19\n" +
-	"\asurplus\x18\xc0\x02 \x01(\bR\asurplus\"q\n" +
+	"\asurplus\x18\xc0\x02 \x01(\bR\asurplus\"\x85\x01\n" +
 	"\bRollBack\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12%\n" +
 	"\x0ecanary_percent\x18\x03 \x01(\rR\rcanaryPercent\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"h\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\x12\x12\n" +
+	"\x04held\x18\x05 \x01(\bR\x04held\"h\n" +
 	"\x0ePromoteRelease\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x0e\n" +
@@ -23283,7 +23421,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 272)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 273)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -23484,82 +23622,83 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Shadow)(nil),                    // 196: choir.v1.Shadow
 	(*AbandonRound)(nil),              // 197: choir.v1.AbandonRound
 	(*PublishRelease)(nil),            // 198: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 199: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 200: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 201: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 202: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 203: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 204: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 205: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 206: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 207: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 208: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 209: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 210: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 211: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 212: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 213: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 214: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 215: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 216: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 217: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 218: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 219: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 220: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 221: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 222: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 223: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 224: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 225: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 226: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 227: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 228: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 229: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 230: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 231: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 232: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 233: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 234: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 235: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 236: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 237: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 238: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 239: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 240: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 241: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 242: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 243: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 244: choir.v1.RunPlan
-	(*Review)(nil),                    // 245: choir.v1.Review
-	(*ModelReview)(nil),               // 246: choir.v1.ModelReview
-	(*Moments)(nil),                   // 247: choir.v1.Moments
-	(*ColumnReview)(nil),              // 248: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 249: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 250: choir.v1.OddNode
-	(*Condition)(nil),                 // 251: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 252: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 253: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 254: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 255: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 256: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 257: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 258: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 259: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 260: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 261: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 262: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 263: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 264: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 265: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 266: choir.v1.Concern
-	nil,                               // 267: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 268: choir.v1.LabelStatuses.CancelledAliasesEntry
-	nil,                               // 269: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 270: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 271: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 272: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 273: choir.v1.OrderStatus.SkippedEntry
-	nil,                               // 274: choir.v1.SyncOrdersReply.RepeatedAsEntry
+	(*GateDecision)(nil),              // 199: choir.v1.GateDecision
+	(*RecordIncident)(nil),            // 200: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 201: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 202: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 203: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 204: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 205: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 206: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 207: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 208: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 209: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 210: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 211: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 212: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 213: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 214: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 215: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 216: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 217: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 218: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 219: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 220: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 221: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 222: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 223: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 224: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 225: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 226: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 227: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 228: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 229: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 230: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 231: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 232: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 233: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 234: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 235: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 236: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 237: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 238: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 239: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 240: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 241: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 242: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 243: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 244: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 245: choir.v1.RunPlan
+	(*Review)(nil),                    // 246: choir.v1.Review
+	(*ModelReview)(nil),               // 247: choir.v1.ModelReview
+	(*Moments)(nil),                   // 248: choir.v1.Moments
+	(*ColumnReview)(nil),              // 249: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 250: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 251: choir.v1.OddNode
+	(*Condition)(nil),                 // 252: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 253: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 254: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 255: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 256: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 257: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 258: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 259: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 260: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 261: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 262: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 263: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 264: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 265: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 266: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 267: choir.v1.Concern
+	nil,                               // 268: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 269: choir.v1.LabelStatuses.CancelledAliasesEntry
+	nil,                               // 270: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 271: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 272: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 273: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 274: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 275: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	59,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -23572,7 +23711,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	174, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	267, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	268, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -23580,11 +23719,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	251, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	252, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	249, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	250, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -23596,8 +23735,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	52,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	50,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	52,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	235, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	252, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	236, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	253, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	46,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	49,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	35,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -23607,10 +23746,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	34,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	33,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	35,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	243, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	243, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	244, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	244, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	54,  // 47: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
-	268, // 48: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
+	269, // 48: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
 	35,  // 49: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 50: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 51: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -23632,8 +23771,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	33,  // 67: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	74,  // 68: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	101, // 69: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	243, // 70: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	243, // 71: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	244, // 70: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	244, // 71: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	80,  // 72: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	75,  // 73: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	75,  // 74: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -23654,11 +23793,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 89: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	85,  // 90: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	86,  // 91: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	269, // 92: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	270, // 92: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	93,  // 93: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	270, // 94: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	271, // 94: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	98,  // 95: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	271, // 96: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	272, // 96: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	102, // 97: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	38,  // 98: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	100, // 99: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -23668,10 +23807,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	41,  // 103: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	109, // 104: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	116, // 105: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	215, // 106: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	216, // 106: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	117, // 107: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	215, // 108: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	215, // 109: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	216, // 108: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	216, // 109: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	142, // 110: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	137, // 111: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	70,  // 112: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -23687,9 +23826,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	163, // 122: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	76,  // 123: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	144, // 124: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	244, // 125: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	245, // 126: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	250, // 127: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	245, // 125: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	246, // 126: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	251, // 127: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	59,  // 128: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	59,  // 129: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
 	139, // 130: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
@@ -23722,7 +23861,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	162, // 157: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
 	161, // 158: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	159, // 159: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	254, // 160: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	255, // 160: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
 	44,  // 161: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
 	84,  // 162: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
 	41,  // 163: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
@@ -23744,37 +23883,37 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	195, // 179: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
 	197, // 180: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
 	198, // 181: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	199, // 182: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	213, // 183: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	200, // 184: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	201, // 185: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	205, // 186: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	206, // 187: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	207, // 188: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	208, // 189: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	210, // 190: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	214, // 191: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	216, // 192: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	218, // 193: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	225, // 194: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	219, // 195: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	220, // 196: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	200, // 182: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	214, // 183: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	201, // 184: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	202, // 185: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	206, // 186: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	207, // 187: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	208, // 188: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	209, // 189: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	211, // 190: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	215, // 191: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	217, // 192: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	219, // 193: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	226, // 194: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	220, // 195: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	221, // 196: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	172, // 197: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	221, // 198: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	222, // 199: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	223, // 200: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	224, // 201: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	222, // 198: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	223, // 199: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	224, // 200: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	225, // 201: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	22,  // 202: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	209, // 203: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	210, // 203: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	186, // 204: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
 	190, // 205: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	226, // 206: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	227, // 207: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	202, // 208: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	227, // 206: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	228, // 207: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	203, // 208: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
 	17,  // 209: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
 	178, // 210: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
 	179, // 211: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	217, // 212: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	218, // 212: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
 	185, // 213: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
 	169, // 214: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
 	171, // 215: choir.v1.Command.act:type_name -> choir.v1.Act
@@ -23783,10 +23922,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	170, // 218: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
 	174, // 219: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
 	34,  // 220: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	272, // 221: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	273, // 221: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
 	59,  // 222: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
 	183, // 223: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	242, // 224: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	243, // 224: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
 	182, // 225: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
 	81,  // 226: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
 	181, // 227: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
@@ -23806,186 +23945,188 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	77,  // 241: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
 	196, // 242: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
 	189, // 243: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	245, // 244: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	246, // 244: choir.v1.CloseRound.review:type_name -> choir.v1.Review
 	35,  // 245: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
 	41,  // 246: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
 	35,  // 247: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
 	76,  // 248: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
 	77,  // 249: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	35,  // 250: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	242, // 251: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	244, // 252: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	211, // 253: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	181, // 254: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	212, // 255: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 256: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	215, // 257: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	215, // 258: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	233, // 259: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	232, // 260: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	234, // 261: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	273, // 262: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 263: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	238, // 264: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	235, // 265: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	274, // 266: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	243, // 267: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	243, // 268: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	246, // 269: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	248, // 270: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	247, // 271: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	247, // 272: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	249, // 273: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	255, // 274: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	256, // 275: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	253, // 276: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	258, // 277: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	257, // 278: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	263, // 279: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	266, // 280: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	261, // 281: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	262, // 282: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	82,  // 283: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	82,  // 284: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	264, // 285: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	265, // 286: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	80,  // 287: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	82,  // 288: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	79,  // 289: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	82,  // 290: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 291: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 292: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 293: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 294: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 295: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	62,  // 296: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	65,  // 297: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	69,  // 298: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	72,  // 299: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	55,  // 300: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	89,  // 301: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	91,  // 302: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	94,  // 303: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	96,  // 304: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	103, // 305: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	105, // 306: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	107, // 307: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	110, // 308: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	114, // 309: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	118, // 310: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	120, // 311: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	122, // 312: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	112, // 313: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	124, // 314: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	126, // 315: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	135, // 316: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	137, // 317: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	141, // 318: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	141, // 319: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	72,  // 320: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	69,  // 321: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	148, // 322: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	151, // 323: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	128, // 324: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	130, // 325: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	239, // 326: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	134, // 327: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	133, // 328: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	132, // 329: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	70,  // 330: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	152, // 331: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	154, // 332: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	228, // 333: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	230, // 334: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	236, // 335: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 336: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 337: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 338: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 339: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	203, // 340: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 341: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	240, // 342: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 343: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 344: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 345: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	47,  // 346: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	156, // 347: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	70,  // 348: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	69,  // 349: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	158, // 350: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	164, // 351: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	166, // 352: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	57,  // 353: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	259, // 354: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 355: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 356: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 357: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 358: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 359: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	64,  // 360: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	66,  // 361: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	70,  // 362: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	73,  // 363: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	56,  // 364: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	90,  // 365: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	92,  // 366: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	95,  // 367: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	97,  // 368: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	104, // 369: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	106, // 370: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	108, // 371: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	111, // 372: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	115, // 373: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	119, // 374: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	121, // 375: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	123, // 376: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	113, // 377: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	125, // 378: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	127, // 379: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	136, // 380: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	138, // 381: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	142, // 382: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	142, // 383: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	73,  // 384: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	70,  // 385: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	149, // 386: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	70,  // 387: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	129, // 388: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	131, // 389: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	70,  // 390: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	73,  // 391: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	73,  // 392: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	138, // 393: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 394: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	153, // 395: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	155, // 396: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	229, // 397: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	231, // 398: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	237, // 399: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 400: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 401: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 402: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 403: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	204, // 404: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 405: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	241, // 406: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 407: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 408: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 409: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	48,  // 410: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	157, // 411: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	71,  // 412: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	70,  // 413: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	160, // 414: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	165, // 415: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	167, // 416: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	58,  // 417: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	260, // 418: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	355, // [355:419] is the sub-list for method output_type
-	291, // [291:355] is the sub-list for method input_type
-	291, // [291:291] is the sub-list for extension type_name
-	291, // [291:291] is the sub-list for extension extendee
-	0,   // [0:291] is the sub-list for field type_name
+	199, // 250: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
+	41,  // 251: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
+	35,  // 252: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	243, // 253: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	245, // 254: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	212, // 255: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	181, // 256: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	213, // 257: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 258: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	216, // 259: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	216, // 260: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	234, // 261: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	233, // 262: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	235, // 263: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	274, // 264: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 265: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	239, // 266: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	236, // 267: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	275, // 268: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	244, // 269: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	244, // 270: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	247, // 271: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	249, // 272: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	248, // 273: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	248, // 274: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	250, // 275: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	256, // 276: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	257, // 277: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	254, // 278: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	259, // 279: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	258, // 280: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	264, // 281: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	267, // 282: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	262, // 283: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	263, // 284: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	82,  // 285: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	82,  // 286: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	265, // 287: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	266, // 288: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	80,  // 289: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	82,  // 290: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	79,  // 291: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	82,  // 292: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 293: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 294: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 295: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 296: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 297: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	62,  // 298: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	65,  // 299: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	69,  // 300: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	72,  // 301: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	55,  // 302: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	89,  // 303: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	91,  // 304: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	94,  // 305: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	96,  // 306: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	103, // 307: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	105, // 308: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	107, // 309: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	110, // 310: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	114, // 311: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	118, // 312: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	120, // 313: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	122, // 314: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	112, // 315: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	124, // 316: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	126, // 317: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	135, // 318: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	137, // 319: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	141, // 320: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	141, // 321: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	72,  // 322: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	69,  // 323: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	148, // 324: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	151, // 325: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	128, // 326: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	130, // 327: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	240, // 328: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	134, // 329: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	133, // 330: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	132, // 331: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	70,  // 332: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	152, // 333: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	154, // 334: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	229, // 335: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	231, // 336: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	237, // 337: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 338: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 339: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 340: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 341: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	204, // 342: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 343: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	241, // 344: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 345: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 346: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 347: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	47,  // 348: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	156, // 349: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	70,  // 350: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	69,  // 351: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	158, // 352: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	164, // 353: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	166, // 354: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	57,  // 355: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	260, // 356: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 357: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 358: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 359: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 360: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 361: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	64,  // 362: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	66,  // 363: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	70,  // 364: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	73,  // 365: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	56,  // 366: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	90,  // 367: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	92,  // 368: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	95,  // 369: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	97,  // 370: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	104, // 371: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	106, // 372: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	108, // 373: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	111, // 374: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	115, // 375: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	119, // 376: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	121, // 377: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	123, // 378: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	113, // 379: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	125, // 380: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	127, // 381: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	136, // 382: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	138, // 383: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	142, // 384: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	142, // 385: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	73,  // 386: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	70,  // 387: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	149, // 388: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	70,  // 389: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	129, // 390: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	131, // 391: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	70,  // 392: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	73,  // 393: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	73,  // 394: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	138, // 395: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 396: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	153, // 397: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	155, // 398: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	230, // 399: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	232, // 400: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	238, // 401: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 402: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 403: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 404: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 405: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	205, // 406: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 407: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	242, // 408: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 409: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 410: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 411: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	48,  // 412: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	157, // 413: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	71,  // 414: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	70,  // 415: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	160, // 416: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	165, // 417: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	167, // 418: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	58,  // 419: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	261, // 420: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	357, // [357:421] is the sub-list for method output_type
+	293, // [293:357] is the sub-list for method input_type
+	293, // [293:293] is the sub-list for extension type_name
+	293, // [293:293] is the sub-list for extension extendee
+	0,   // [0:293] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -24067,7 +24208,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   272,
+			NumMessages:   273,
 			NumExtensions: 0,
 			NumServices:   22,
 		},

@@ -201,6 +201,8 @@ type updateView struct {
 	Pending     bool         `json:"pending"`
 	Changes     []changeView `json:"changes"`
 	FromScratch bool         `json:"trains_anew"`
+	// Held says why the new model cannot be compared with the served one, and will be held.
+	Held string `json:"held,omitempty"`
 	// Replaces is true if the new model is released without being compared with the served one.
 	Replaces bool      `json:"replaces_release"`
 	Waits    string    `json:"waits,omitempty"`
@@ -217,7 +219,7 @@ type changeView struct {
 func newUpdateView(u *choirv1.JobUpdate) *updateView {
 	v := &updateView{Pending: len(u.GetChanges()) > 0, Changes: []changeView{},
 		FromScratch: u.GetAnew(),
-		Replaces:    u.GetReplaces(), Waits: u.GetWaits()}
+		Replaces:    u.GetReplaces(), Held: u.GetHeld(), Waits: u.GetWaits()}
 	for _, c := range u.GetChanges() {
 		v.Changes = append(v.Changes, changeView{c.Key, c.How})
 	}
@@ -262,6 +264,9 @@ func (v *updateView) print(out io.Writer) {
 		fmt.Fprintln(out, "the update takes effect with the next run, which starts now")
 	}
 	switch {
+	case v.Held != "":
+		fmt.Fprintln(out, "that run's model will be held until you release it, because it cannot be "+
+			"compared with the served release: "+v.Held)
 	case v.Replaces:
 		fmt.Fprintln(out, "that run's model will be released without being compared with an "+
 			"earlier release")

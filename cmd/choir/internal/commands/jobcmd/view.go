@@ -42,6 +42,8 @@ type jobView struct {
 	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
 	releasesBest  bool
 
+	// Held is the version of the job's last release if the release gate holds it.
+	Held uint64 `json:"held,omitempty"`
 	// ReleaseRecalled is true if the release was recalled. The Reason field then explains which
 	// model the nodes serve.
 	ReleaseRecalled bool `json:"release_recalled,omitempty"`
@@ -125,7 +127,7 @@ type roundView struct {
 func newJobView(s *choirv1.JobStatus) jobView {
 	why := reasonpb.Of(s)
 	v := jobView{Name: s.Name, State: s.State, Reason: why.String(), why: why,
-		Round: s.Round, Release: s.Release,
+		Round: s.Round, Release: s.Release, Held: s.Held,
 		Rounds: []roundView{}, EarlyRound: s.EarlyRound, BestRound: s.BestRound,
 		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest,
 		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon, Plan: newPlanView(s),
@@ -210,7 +212,7 @@ func parenthesized(reason string) string {
 
 func (v *jobView) releaseText() string {
 	switch {
-	case v.Release == 0 || v.ReleaseRecalled:
+	case v.Release == 0 || v.ReleaseRecalled || v.Held > 0:
 		return ""
 	case v.ReleasedRound > 0 && v.ReleasedRound != v.Round:
 		return fmt.Sprintf(", published as release %d (the model of round %d)",

@@ -106,6 +106,8 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case v.State != "finished":
 		return usererr.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, parenthesized(v.Reason)),
 			v.failureHint())
+	case v.Held > 0:
+		return fmt.Errorf("job %s: %s", v.Name, v.Reason)
 	case len(v.Variants) > 0 && !view.AnyPublished(v.Variants):
 		return usererr.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason),
 			view.WithheldHint(v.Name, v.Variants))

@@ -47,13 +47,16 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // variants returns the text of the VARIANTS column: the names of the published variants, or
-// "recalled" or "deleted".
+// "recalled", "deleted" or "held".
 func (r *releaseView) variants() string {
 	if r.Recalled {
 		return "recalled"
 	}
 	if r.Deleted {
 		return "deleted"
+	}
+	if r.Held != "" {
+		return "held"
 	}
 	var published []string
 	for _, v := range r.Variants {

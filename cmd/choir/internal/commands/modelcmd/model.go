@@ -11,6 +11,7 @@ type Command struct {
 	Push     pushCommand     `cmd:"" help:"Release a model that was trained elsewhere."`
 	Compress compressCommand `cmd:"" help:"Quantise, prune and distil a model locally, and evaluate the results."`
 	Promote  promoteCommand  `cmd:"" help:"Roll out a canary release to all nodes."`
+	Release  releaseCommand  `cmd:"" help:"Serve a held release, although it failed the release gate."`
 	Rollback rollbackCommand `cmd:"" help:"Roll nodes back to the model of an earlier release."`
 	Recall   recallCommand   `cmd:"" help:"Make all nodes stop serving a release and destroy it."`
 	Delete   deleteCommand   `cmd:"" help:"Delete the files of a release."`

@@ -59,8 +59,8 @@ type pushCommand struct {
 func (pushCommand) Help() string {
 	return `The coordinators build the variants, evaluate them, and release those that pass the
 default quality gates. This runs as a job without training rounds, and the command waits for it to
-finish. The audit log records the operator. A model that scores worse than the served release is
-still published, with a warning.
+finish. The audit log records the operator. A model is held, and the command fails, if it is clearly
+worse than the served release or the baseline, or cannot be compared; see choir model release.
 
 If the policy requires approval, the job waits until an officer runs choir job approve. If the
 policy requires secure aggregation, nodes mask their evaluation results.
@@ -138,6 +138,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case err != nil:
 		return client.Explain(err)
 	}
+	client.PrintWarnings(t.Err, f.Reader.Address(reply.Offers, reply.Warnings...))
 	if c.Validation == "" {
 		fmt.Fprintf(t.Err, "note: the model is evaluated on nodes, so the push waits until %d nodes "+
 			"have rows with schema %s\n", req.Spec.MinimumCohort, p.Model.Schema.Name)
@@ -155,7 +156,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if r != nil {
 		c.printRollout(t.Err, r)
 		c.printParityNote(t.Err, r)
-		warnOfRegression(t.Err, r, served)
+		warnOfMissingVariants(t.Err, r, served)
 	}
 	return err
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -37,6 +35,9 @@ func pushedHint(
 	switch {
 	case err != nil || !slices.Contains(ended, j.State):
 		return "run choir job watch " + spec.Name + " to follow its progress"
+	case j.Held > 0:
+		return fmt.Sprintf("it is held; to serve it anyway, run choir model release %s --version %d",
+			spec.Model, j.Held)
 	case r == nil:
 		return "that job did not publish a release" + again
 	case r.Deleted:
@@ -59,13 +60,9 @@ func (c *pushCommand) printRollout(w io.Writer, r *choirv1.Release) {
 		"%[1]s to roll out to all nodes\n", r.Model)
 }
 
-// minDegradation is the relative drop in a metric above which a pushed model triggers a warning.
-// Releases are often evaluated on different rows, so smaller differences are not meaningful.
-const minDegradation = 0.01
-
-// warnOfRegression warns if the pushed release r scores clearly worse than the served release, or
-// lacks a variant that the served release has. The served release may be nil.
-func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
+// warnOfMissingVariants warns if the pushed release r lacks a variant that the served release has.
+// The served release may be nil.
+func warnOfMissingVariants(w io.Writer, r, served *choirv1.Release) {
 	if served == nil {
 		return
 	}
@@ -75,20 +72,5 @@ func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 			fmt.Fprintf(w, "warning: release %d has no variant %s, unlike release %d\n", r.Version,
 				old.Name, served.Version)
 		}
-	}
-	pushed, old := metricfmt.Of(r.Variants[0].Evaluation), metricfmt.Of(served.Variants[0].Evaluation)
-	now, before := pushed.First(), old.First()
-	if now == nil || pushed.Log() != old.Log() || !metricfmt.Better(before, now) ||
-		math.Abs(float64(before.Millionths-now.Millionths)) <=
-			minDegradation*math.Abs(float64(before.Millionths)) {
-		return
-	}
-	nowText, beforeText := metricfmt.Pair(now, before)
-	fmt.Fprintf(w, "warning: release %d was published, but is worse than release %d: %s %s versus "+
-		"%s (each release was measured on the validation rows of its own job)\n",
-		r.Version, served.Version, now.Title, nowText, beforeText)
-	if !served.Deleted {
-		fmt.Fprintf(w, "hint: roll back with choir model rollback %s --to %d\n", r.Model,
-			served.Version)
 	}
 }

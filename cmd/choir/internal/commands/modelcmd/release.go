@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/usererr"
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -29,8 +30,12 @@ type releaseView struct {
 	Recall *recallView `json:"recall,omitempty"`
 	// From is set if this release was created by a rollback. It is the earlier release whose model
 	// was restored.
-	From     uint64         `json:"from,omitempty"`
-	By       string         `json:"by,omitempty"`     // operator who ordered the rollback
+	From uint64 `json:"from,omitempty"`
+	By   string `json:"by,omitempty"` // operator who ordered the rollback
+	// Held says why the release gate holds the release. Forced is true if From is such a release.
+	Held   string `json:"held,omitempty"`
+	Forced bool   `json:"forced,omitempty"`
+
 	Canary   *canaryView    `json:"canary,omitempty"` // nil if all nodes get the release
 	Variants []view.Variant `json:"variants"`
 	Fleet    []groupView    `json:"fleet,omitempty"` // the releases that nodes currently serve
@@ -45,7 +50,8 @@ type releaseView struct {
 
 func newReleaseView(r *choirv1.Release) releaseView {
 	v := releaseView{Model: r.Model, Version: r.Version, Job: r.Job, Round: r.Round,
-		Deleted: r.Deleted, Recalled: r.Recalled > 0, From: r.From, By: r.By,
+		Deleted: r.Deleted, Recalled: r.Recalled > 0, From: r.From, By: r.By, Held: r.Held,
+		Forced:   r.Forced,
 		Variants: append([]view.Variant{}, view.Variants(r.Variants)...)}
 	v.NewestRows = !review.WindowOf(r.JudgeWindow).All()
 	if len(v.Variants) > 0 && !v.Variants[0].Synthetic {
@@ -94,7 +100,7 @@ func (n releaseName) fetch(
 	return f, r, client.Explain(err)
 }
 
-// fetchVariant downloads a published variant and verifies its digest.
+// fetchVariant downloads a published or held variant and verifies its digest.
 func fetchVariant(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, r *choirv1.Release, name string,
 ) ([]byte, *choirv1.Variant, error) {
@@ -116,7 +122,7 @@ func fetchVariant(
 		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s has no variant %s",
 			r.Version, r.Model,
 			name), "run choir model show "+r.Model+" to list the variants")
-	case !v.Published:
+	case !v.Published && v.Reason != audit.ReasonHeld:
 		return nil, nil, usererr.WithHint(fmt.Errorf("variant %s of release %d of %s was not published: %s",
 			name, r.Version, r.Model, v.Reason), unpublishedHint(r))
 	}
@@ -128,7 +134,7 @@ func fetchVariant(
 func unpublishedHint(r *choirv1.Release) string {
 	variants := view.Variants(r.Variants)
 	for _, v := range variants {
-		if v.Published {
+		if v.Published || v.Reason == audit.ReasonHeld {
 			return "use another variant, such as --variant " + v.Name
 		}
 	}

@@ -38,10 +38,8 @@ func (c *rollbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	r, err := f.Rollouts().RollBack(ctx, &choirv1.RollBackRequest{Model: c.Name, Version: c.To,
 		CanaryPercent: uint32(c.Canary)})
-	if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition {
-		return usererr.WithHint(client.Explain(err), "run choir model list to see the releases")
-	} else if err != nil {
-		return client.Explain(err)
+	if err != nil {
+		return explainRelease(err)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, newReleaseView(r))
@@ -50,6 +48,14 @@ func (c *rollbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		r.Model, r.Version,
 		r.From, rolloutText(r))
 	return err
+}
+
+// explainRelease adds a hint to the error of a call that names an unsuitable release.
+func explainRelease(err error) error {
+	if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition {
+		return usererr.WithHint(client.Explain(err), "run choir model list to see the releases")
+	}
+	return client.Explain(err)
 }
 
 // rolloutText describes which nodes get a release.

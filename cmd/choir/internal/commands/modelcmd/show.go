@@ -45,7 +45,13 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, v)
 	}
 	fmt.Fprintf(t.Out, "%s, release %d: round %d of job %s\n", v.Model, v.Version, v.Round, v.Job)
-	if v.From > 0 {
+	switch {
+	case v.Held != "" && !v.Deleted:
+		fmt.Fprintf(t.Out, "held, because %s; to serve it anyway, run choir model release %s --version %d\n",
+			v.Held, v.Model, v.Version)
+	case v.Forced:
+		fmt.Fprintf(t.Out, "same model as the held release %d, released by %s\n", v.From, v.By)
+	case v.From > 0:
 		fmt.Fprintf(t.Out, "same model as release %d, restored by %s\n", v.From,
 			cmp.Or(v.By, "a recall"))
 	}

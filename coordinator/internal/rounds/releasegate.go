@@ -1,0 +1,136 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/coordinator/state"
+	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/releasegate"
+	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
+	"choir.example/model"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// scores holds the evaluations behind a release, by model file.
+type scores map[state.Digest]releasegate.Served
+
+// nodeScores returns the scores of a job's evaluation round.
+func nodeScores(j *state.Job, p *ParsedJob) scores {
+	r := j.Closed(p.spec.Rounds + 1)
+	all := scores{}
+	for i, e := range r.Evaluation {
+		sums := model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
+			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
+		score := releasegate.Served{Score: releasegate.Score{Evaluation: sums,
+			Values: e.Figures(p.Task), Baseline: e.Baseline}}
+		if m, ok := j.WinnerReview(j.MustSpec()); ok && r.AgainstServed && i == len(r.Evaluation)-1 {
+			score.Gain = m.Gain
+		}
+		all[r.Candidates[i]] = score
+	}
+	return all
+}
+
+// publicScores returns the scores of variants that were evaluated on public rows.
+func publicScores(p *ParsedJob, variants []*choirv1.Variant) scores {
+	all := scores{}
+	for _, v := range variants {
+		e := v.Evaluation
+		sums := model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
+			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
+		all[state.Digest(v.Blob)] = releasegate.Served{Score: releasegate.Score{Evaluation: sums,
+			Values: task.Values(p.Task, &sums), Baseline: baseline.MetricsOf(e.Baseline)}}
+	}
+	return all
+}
+
+// passGate decides whether the model of a PublishRelease command is held.
+func (rs *Rounds) passGate(
+	ctx context.Context, p *ParsedJob, cmd *choirv1.PublishRelease, all scores,
+) error {
+	s := rs.Replica.State()
+	if !protocol.ReleaseGate.In(s.Speaks()) {
+		return nil
+	}
+	r, err := rs.rivalOf(ctx, s, p)
+	if err != nil {
+		return err
+	}
+	own := all[state.Digest(cmd.Variants[0].Blob)].Score
+	own.Log = scorecard.LogOfKind(jobspec.TaskKind(p.spec))
+	served, evaluated := all[r.blob()]
+	served.Version = r.Version
+	var why *reasons.Reason
+	switch {
+	case r.absent && p.Declared.Synthetic: // synthetic rows say nothing about a model's quality
+	case r.absent:
+		why = releasegate.Check(p.Task, own, nil)
+	case evaluated && !p.Declared.Synthetic:
+		why = releasegate.Check(p.Task, own, &served)
+	case r.incomparable != "":
+		why = reasons.New(reasons.NotCompared, r.Version, r.incomparable)
+	default:
+		why = reasons.New(reasons.NotCompared, r.Version, "it appeared after the evaluation had begun")
+	}
+	cmd.Gate = &choirv1.GateDecision{Newest: r.Version}
+	cmd.Gate.Reason, cmd.Gate.Cause = reasonpb.Encode(why.Shorten(state.MaxReason / 4))
+	return nil
+}
+
+// withRival appends the served model to a job's candidates, unless it is among them or is not to be
+// compared.
+func (rs *Rounds) withRival(
+	ctx context.Context, j *state.Job, p *ParsedJob, own []*choirv1.Variant,
+) ([]*choirv1.Variant, error) {
+	served := j.Served
+	if s := rs.Replica.State(); served.IsZero() && protocol.ReleaseGate.In(s.Speaks()) {
+		r, err := rs.rivalOf(ctx, s, p)
+		if err != nil {
+			return nil, err
+		}
+		if !r.absent && r.incomparable == "" {
+			served = r.blob()
+		}
+	}
+	if served.IsZero() ||
+		slices.ContainsFunc(own, func(v *choirv1.Variant) bool { return state.Digest(v.Blob) == served }) {
+		return own, nil
+	}
+	return append(own, &choirv1.Variant{Name: state.VariantFloat32, Blob: served[:]}), nil
+}
+
+// AnnounceGate returns what an operator should know about the release gate before a new job trains,
+// or "". If nodes must read more than the job's rows to evaluate the served model, it makes the job
+// require nodes that can.
+func (rs *Rounds) AnnounceGate(ctx context.Context, spec *choirv1.JobSpec) (string, error) {
+	s := rs.Replica.State()
+	_, serves := s.Newest(spec.Model)
+	if !serves || !protocol.ReleaseGate.In(s.Speaks()) || jobspec.IsQuery(spec) ||
+		!jobspec.Publishes(spec) {
+		return "", nil
+	}
+	p, err := ParseJob(spec, &rs.Config)
+	if err != nil {
+		return "", err
+	}
+	r, err := rs.rivalOf(ctx, s, p)
+	if r.readsMore {
+		spec.Protocol = max(spec.Protocol, protocol.ReleaseGate.Version())
+	}
+	switch {
+	case r.late != "":
+		return fmt.Sprintf("release %d of %s reads %s, which the job does not know at prediction time, so "+
+			"the job's model replaces it without a comparison", r.Version, r.Model, r.late), err
+	case r.incomparable != "":
+		return fmt.Sprintf("the job's model will be held until you release it, because it cannot be "+
+			"compared with release %d of %s: %s", r.Version, r.Model, r.incomparable), err
+	}
+	return "", err
+}

@@ -1,0 +1,129 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Every model of a job or a push faces the release gate. The leader decides (see package
+// releasegate), and Apply checks only that no other release has appeared since. A held model
+// becomes a release that no node receives, and that an operator can publish under a new version.
+
+// Hold describes a held release.
+type Hold struct {
+	Why *reasons.Reason
+	// Approved is true if an officer has approved the release's job since the release was held.
+	Approved bool `json:",omitempty"`
+}
+
+// EndsWithRival reports whether the last candidate of an evaluation round is a release that the job
+// need not outperform, and that only the release gate compares.
+func (s *State) EndsWithRival(j *Job, candidates []Digest) bool {
+	last := len(candidates) - 1
+	if !protocol.ReleaseGate.In(s.Speaks()) || last < 1 || !j.Served.IsZero() ||
+		candidates[last] == j.Best.Model {
+		return false
+	}
+	_, ok := s.newest(j.MustSpec().Model,
+		func(r Release) bool { return r.Variants[0].Blob == candidates[last] })
+	return ok
+}
+
+// readHold returns the hold that the leader has decided on, or nil.
+func (t *transition) readHold(model string, c *choirv1.GateDecision) (*Hold, error) {
+	if c == nil {
+		return nil, nil
+	}
+	if newest, _ := t.Newest(model); newest.Version != c.Newest {
+		return nil, fmt.Errorf("compare with release %d of %s: %w", c.Newest, model, ErrStale)
+	}
+	if err := checkReason(c); err != nil || c.Reason == "" {
+		return nil, err
+	}
+	return &Hold{Why: reasonpb.Of(c)}, nil
+}
+
+// hold withholds the variants that have passed their quality gates.
+func (r *Release) hold(h *Hold) {
+	r.Hold = h
+	for i := range r.Variants {
+		if v := &r.Variants[i]; v.Published {
+			v.Published = false
+			v.Reason = audit.ReasonHeld
+		}
+	}
+}
+
+// Kept reports whether the coordinators keep the variant's file until its release is deleted.
+func (v Variant) Kept() bool { return v.Published || v.Reason == audit.ReasonHeld }
+
+// WhyHeld says why the release is held, and how to publish it. It returns nil for other releases.
+func (r Release) WhyHeld() *reasons.Reason {
+	if r.Hold == nil {
+		return nil
+	}
+	return reasons.New(reasons.ReleaseHeld, r.Version, r.Hold.Why,
+		reasons.New(reasons.FixRelease, r.Version, r.Model))
+}
+
+// HeldRelease returns the release of the job's last run if it is still held and has its files.
+func (s *State) HeldRelease(j *Job) (Release, bool) {
+	if j.Held == 0 || j.isInRun() {
+		return Release{}, false
+	}
+	r, ok := s.Release(j.MustSpec().Model, j.Held)
+	return r, ok && !r.Deleted
+}
+
+// approveHeld records that an officer has approved a job after the gate held its releases.
+func (t *transition) approveHeld(j *Job) {
+	for _, r := range t.Releases[j.MustSpec().Model] {
+		if r.Job == j.Name && r.Hold != nil {
+			r.Hold = &Hold{Why: r.Hold.Why, Approved: true}
+			t.replaceRelease(r)
+		}
+	}
+}
+
+// releaseHeld publishes a held release under the next version.
+func (t *transition) releaseHeld(held Release, c *choirv1.RollBack) error {
+	r := held
+	r.Hold = nil
+	r.Forced = true
+	r.Variants = slices.Clone(held.Variants)
+	for i := range r.Variants {
+		if v := &r.Variants[i]; v.Kept() {
+			v.Published = true
+			v.Reason = ""
+		}
+	}
+	why := t.whyNoRollback(r)
+	switch {
+	case held.Hold == nil:
+		why = "that release is not held"
+	case why != "" || held.Hold.Approved || !audit.PushNeedsApproval(t.Policy.Required, t.Ledger):
+	case t.Jobs[held.Job] == nil:
+		why = "it needs an officer's approval, but its job was deleted; pull the model and push it"
+	default:
+		why = "it needs an officer's approval; ask an officer to run choir job approve " + held.Job
+	}
+	if why != "" {
+		return fmt.Errorf("publish release %d of %s: %w: %s", c.Version, c.Model, ErrState, why)
+	}
+	version := t.nextRelease(c.Model)
+	if err := t.publishAgain(r, c); err != nil || t.Jobs[held.Job] == nil {
+		return err
+	}
+	j, err := t.editJob(held.Job)
+	if err == nil && j.Held == held.Version {
+		j.Held = 0
+		j.Release = version
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+// Package releasegate decides whether a new model is held instead of published. The same rule
+// applies to every run of every job, and to pushed models:
+//
+//	why := releasegate.Check(labelTask, candidate, &served) // nil if the model may be published
+//
+// A model is held if it is clearly worse than the served release on the same rows, or than its
+// baseline. The leader decides and Apply records the result, so the rule may change between versions.
+// Package gate compares the variants of one model instead.
+package releasegate
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/eval"
+	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/format"
+	"choir.example/internal/reasons"
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+const (
+	// pairedMargin is how far a model's loss must trail row by row, in tenths of a standard error.
+	pairedMargin = 25
+	// unpairedZScore multiplies an upper bound on the standard error of one model's metric. Two models
+	// that err on the same rows differ by much less than that error.
+	unpairedZScore = 2
+	// The smallest gaps that matter, as fractions of the served model's value. Training again with
+	// another seed changes an error more than a share, such as an AUC.
+	minShareGap = .01
+	minErrorGap = .03
+	// minLossGap applies to the cross entropy of a classifier whose primary metric is no worse.
+	minLossGap = .1
+)
+
+// Score is a model's evaluation, summed over nodes.
+type Score struct {
+	model.Evaluation
+	Values []int64 // the task's metrics, in millionths
+
+	// The other fields are needed only for the new model.
+	Baseline baseline.Metrics
+	Log      *scorecard.Log // nil unless the model recommends from baskets or events
+}
+
+// Served is the served release, evaluated on the same rows as the new model.
+type Served struct {
+	Score
+	Version uint64
+	// Gain is the served model's loss minus the new model's. It is zero unless nodes have compared
+	// the two row by row.
+	Gain eval.Moments
+}
+
+// Check returns why a model is held, or nil if it may be published. `served` is nil if there is no
+// release to compare with.
+func Check(t task.Task, own Score, served *Served) *reasons.Reason {
+	if !own.isKnown() {
+		return nil // no variant of such a model passes its quality gate
+	}
+	if served == nil {
+		return belowBaseline(t, own)
+	}
+	if !served.isKnown() {
+		return reasons.New(reasons.NotCompared, served.Version, "the nodes could not evaluate it")
+	}
+	if i, worse := trails(t, own, served.Score, served.Gain); worse {
+		is, was := format.MetricPair(own.value(i), served.value(i))
+		return reasons.New(reasons.WorseThanServed, served.Version, t.Figures()[i].Title, is, was,
+			format.Count(own.Examples, own.unit()))
+	}
+	// Holding a clear improvement would leave the nodes with a model that is further below the baseline.
+	reversed := served.Gain
+	reversed.Sum = -reversed.Sum
+	if _, improves := trails(t, served.Score, own, reversed); improves {
+		return nil
+	}
+	return belowBaseline(t, own)
+}
+
+// trails reports whether model a is clearly worse than model b, and the index of the metric that
+// shows it. `gain` is the loss of b minus that of a.
+func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool) {
+	figures := t.Figures()
+	higherLoss := gain.Count > 0 && !gain.Exceeds(-pairedMargin)
+	if figures[0].Lower {
+		// Errors can have long tails, which only the comparison row by row takes into account.
+		gap := a.value(0)/b.value(0) - 1
+		unpaired := gain.Count == 0 && gap > unpairedZScore/math.Sqrt(float64(a.Examples))
+		return 0, gap > minErrorGap && (higherLoss || unpaired)
+	}
+	gap := b.value(0) - a.value(0)
+	mean := (a.value(0) + b.value(0)) / 2
+	stdErr := eval.ProportionStdErr(mean, float64(a.independentRows()))
+	if gap > minShareGap*b.value(0) && (higherLoss || gap > unpairedZScore*stdErr) {
+		return 0, true
+	}
+	i := lossIndex(t)
+	return i, i > 0 && gap >= 0 && higherLoss && a.value(i) > (1+minLossGap)*b.value(i)
+}
+
+// lossIndex returns the index of the cross entropy among a task's metrics, or -1.
+func lossIndex(t task.Task) int {
+	return slices.IndexFunc(t.Figures(), func(f task.Figure) bool { return f.Key == scorecard.CrossEntropy })
+}
+
+func (s Score) isKnown() bool { return len(s.Values) > 0 && s.Values[0] != task.Unknown }
+
+func (s Score) value(metric int) float64 { return float64(s.Values[metric]) / 1e6 }
+
+// independentRows returns the number of rows that limits the precision of the primary metric. For an
+// AUC, it is that of the rarer class (Birnbaum and Klose 1957).
+func (s Score) independentRows() int64 {
+	if len(s.Positives) == 0 {
+		return s.Examples
+	}
+	var positives int64
+	for _, n := range s.Positives {
+		positives += n
+	}
+	return min(positives, s.Examples-positives)
+}
+
+func (s Score) unit() string {
+	if s.Log != nil {
+		return s.Log.Unit
+	}
+	return "row"
+}

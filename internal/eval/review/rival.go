@@ -1,0 +1,90 @@
+package review
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// This file relates a job's schema to that of a served model which another job or a push has made.
+// Nodes give that model its own inputs on the job's rows, and score it with the job's label.
+
+// LateInput returns an input of the served model that the job treats as unknown at prediction time,
+// or "". Stored rows still hold it, so no model without it could match the served one.
+func LateInput(job, served *schemas.Schema) string {
+	if !schemas.NewTerms(job, served).Related() {
+		return ""
+	}
+	for _, c := range served.FeatureColumns() {
+		source := cmp.Or(c.Of, c.Name)
+		if slices.Contains(job.Ignore, source) || c.FromHistory && knowsLess(job, served) {
+			return source
+		}
+	}
+	return ""
+}
+
+// knowsLess reports whether the job's history ends earlier than the served model's.
+func knowsLess(job, served *schemas.Schema) bool {
+	if job.History == nil {
+		return false
+	}
+	horizon, _ := schemas.HorizonAndStep(job.History)
+	servedHorizon, _ := schemas.HorizonAndStep(served.History)
+	return horizon > servedHorizon || schemas.LabelDelay(job) > schemas.LabelDelay(served)
+}
+
+// WhyIncomparable says why nodes cannot evaluate the served model on the job's rows, or returns "".
+func WhyIncomparable(job, served *schemas.Schema) string {
+	switch {
+	case job.Name != served.Name:
+		return "it reads table " + served.Name
+	case job.Label != served.Label:
+		return "it predicts " + served.Label
+	case !schemas.NewTerms(job, served).Related() || !reflect.DeepEqual(job.Image, served.Image):
+		return "its label or a column has another meaning"
+	case HistoryRetimed(job, served):
+		return "it has another horizon, step, totals or label delay"
+	case Comparable(job, served):
+		return ""
+	case served.Gathers() || slices.ContainsFunc(served.FeatureColumns(), hasEncoder):
+		return "it reads a sequence or an encoded text, and other columns than the job"
+	}
+	return ""
+}
+
+func hasEncoder(c schemas.Column) bool { return c.Digest != "" }
+
+// DroppedLabel returns a class or item that the served model predicts and the job lacks, or "". Rows
+// with it count as misses for both models, which would hide the job's loss.
+func DroppedLabel(job, served *schemas.Schema) string {
+	listed := map[string]bool{}
+	for _, value := range job.LabelColumn().Categories {
+		listed[value] = true
+	}
+	for _, value := range served.LabelColumn().Categories {
+		if !listed[value] {
+			return value
+		}
+	}
+	return ""
+}
+
+// OwnInputs returns the served model's schema with the job's label. It returns nil if the job's
+// rows have all columns and values that the model reads, or if it reads sequences of the label.
+func OwnInputs(job, served *schemas.Schema) *schemas.Schema {
+	covered := func(c schemas.Column) bool {
+		return !c.Feature() || c.Name == served.Label || slices.ContainsFunc(job.Columns,
+			func(o schemas.Column) bool { return o.Name == c.Name && o.Covers(&c) })
+	}
+	lacks := slices.ContainsFunc(served.Columns, func(c schemas.Column) bool { return !covered(c) })
+	if !lacks || served.Gathers() {
+		return nil
+	}
+	own := *served
+	own.Columns = slices.Clone(served.Columns)
+	*own.LabelColumn() = *job.LabelColumn()
+	return &own
+}
