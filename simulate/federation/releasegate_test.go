@@ -18,7 +18,7 @@ import (
 
 // channels returns a schema of orders that lists the first n of eight channels.
 func channels(n int) *schemas.Schema {
-	return &schemas.Schema{Name: "orders", Unit: "order", Label: "cancelled", Grow: true,
+	return &schemas.Schema{Name: "orders", Unit: "order", Label: "cancelled",
 		Columns: []schemas.Column{
 			{Name: "channel", Kind: schemas.Category, Categories: strings.Split("abcdefgh", "")[:n]},
 			{Name: "total", Kind: schemas.Numeric, Max: 1},
@@ -35,6 +35,7 @@ func withChannels(train, validation int) func(*shops, *FederationConfig) {
 			return out
 		}
 		cfg.Schema = channels(8)
+		cfg.Schema.Grow = true
 		for i := range cfg.Parts {
 			cfg.Parts[i] = datasets.Parts{Train: rows(train), Validation: rows(validation), Held: rows(1)}
 		}
@@ -163,7 +164,7 @@ func TestTheGateAnnouncesAndHoldsAnIncomparableModel(t *testing.T) {
 
 // Two jobs that differ only in their seed, or in their family, are equally good.
 func TestTheGateRarelyHoldsAnEquallyGoodModel(t *testing.T) {
-	tier.CI.Require(t)
+	tier.Long.Require(t)
 	const seeds, maxHolds = 40, 2
 	held := make([]bool, seeds)
 	t.Run("seeds", func(t *testing.T) {

@@ -43,10 +43,10 @@ func (t *transition) readHold(model string, c *choirv1.GateDecision) (*Hold, err
 	if newest, _ := t.Newest(model); newest.Version != c.Newest {
 		return nil, fmt.Errorf("compare with release %d of %s: %w", c.Newest, model, ErrStale)
 	}
-	if err := checkReason(c); err != nil || c.Reason == "" {
-		return nil, err
+	if c.Reason == "" {
+		return nil, nil
 	}
-	return &Hold{Why: reasonpb.Of(c)}, nil
+	return &Hold{Why: reasonpb.Of(c)}, checkReason(c)
 }
 
 // hold withholds the variants that have passed their quality gates.
