@@ -149,7 +149,6 @@ type drafter struct {
 	remarked    []string   // see collection.remarked
 	unjoined    []string   // see collection.unjoined
 	hasKinds    bool       // whether inferEachKind has succeeded
-	warnings    []string   // warnings about the label
 	questions   []Question // questions about the label
 	separator   rune       // 0 for JSON
 	columns     []*profile
@@ -213,7 +212,7 @@ func (d *drafter) draft() (*Draft, error) {
 	}
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
 		Grow: true, FoldIDs: true}, Rows: d.rows, Skipped: d.skipped, How: d.how,
-		Notes: map[string]string{}, Warnings: d.warnings, Questions: d.questions}
+		Notes: map[string]string{}, Questions: d.questions}
 	for _, p := range d.columns {
 		if p != label && d.options.Label == "" && label.event == 0 && p.canBeLabel(d.rows) {
 			out.Labels = append(out.Labels, p.name)

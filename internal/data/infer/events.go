@@ -84,16 +84,16 @@ func (d *drafter) draftEvents(item *profile, out *Draft) error {
 			return err
 		}
 	}
-	d.warnOfEqualTimes(cmp.Or(session, customer), when, out)
+	d.askAboutEqualTimes(cmp.Or(session, customer), when, out)
 	used := slices.DeleteFunc(slices.Clone(d.columns),
 		func(p *profile) bool { return p.event == 0 && p != customer })
 	d.takeLog(item, cmp.Or(session, customer), when, used, out)
 	return nil
 }
 
-// warnOfEqualTimes warns if a tenth of the events have equal times in files whose times show no
+// askAboutEqualTimes asks if a tenth of the events have equal times in files whose times show no
 // direction. Purchases with the same time are one order, so their order does not matter.
-func (d *drafter) warnOfEqualTimes(visitor, when *profile, out *Draft) {
+func (d *drafter) askAboutEqualTimes(visitor, when *profile, out *Draft) {
 	type moment struct {
 		visitor string
 		at      float64
@@ -123,9 +123,12 @@ func (d *drafter) warnOfEqualTimes(visitor, when *profile, out *Draft) {
 		}
 	}
 	if unordered > 0 && 10*unordered >= events {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %d %% of the events have the same "+
-			"time as their visitor's previous event, and the file is not sorted by time; such events are "+
-			"taken to be oldest first", when.name, 100*unordered/events))
+		out.Questions = append(out.Questions, Question{Flag: "as-is", Column: when.name,
+			Finding: fmt.Sprintf("%d %% of the events have the same time as an earlier event of their "+
+				"visitor, and the times show no direction; such events would count as oldest first",
+				100*unordered/events),
+			Hint: "export finer times, or sort the export by time; if events with equal times are " +
+				"oldest first, pass --as-is"})
 	}
 }
 

@@ -30,9 +30,11 @@ func (f *forecast) keepKnownInputs(d *Draft, sparse bool) {
 		case p.kept && h.Totals && (!constant || len(p.words) == 1):
 			h.Plans = append(h.Plans, c.Name)
 			if sparse && !f.isShopWide(s, cells, order) {
-				d.Warnings = append(d.Warnings, fmt.Sprintf("column %s differs between series, so a step "+
-					"without a row takes its previous value, which can distort its effect; to state the "+
-					"value, export a row with %s 0 for each such step", c.Name, s.Label))
+				d.Questions = append(d.Questions, Question{Flag: "as-is", Column: c.Name,
+					Finding: "it differs between series, so a step without a row would take the series' " +
+						"previous value",
+					Hint: fmt.Sprintf("export a row with %s 0 and the planned value for each such step, or "+
+						"omit %s; if a value holds until the series' next row, pass --as-is", s.Label, keep)})
 			}
 		case p.kept:
 		case p.namesNodes, !h.Totals && slices.Contains(f.set.Columns, c.Name):

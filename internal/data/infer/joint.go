@@ -198,10 +198,6 @@ func (c *collection) draftSchema() (*Draft, error) {
 		return nil, err
 	}
 	c.askAboutOpenRows(all, out)
-	if c.files[0].how.AsIs {
-		out.Questions = slices.DeleteFunc(out.Questions,
-			func(q Question) bool { return q.Flag == "as-is" })
-	}
 	c.openCategories(out.Schema)
 	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, out.Warnings)
 	out.Remarks = append(out.Remarks, named(c.eventRemark)...)
@@ -223,6 +219,10 @@ func (c *collection) draftSchema() (*Draft, error) {
 			return nil, err
 		}
 		c.setSaleNumber(all, out)
+	}
+	if c.files[0].how.AsIs {
+		out.Questions = slices.DeleteFunc(out.Questions,
+			func(q Question) bool { return q.Flag == "as-is" })
 	}
 	c.setSplitBy(all, out.Schema)
 	err = c.withhold(all, out)

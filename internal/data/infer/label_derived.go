@@ -10,14 +10,13 @@ import (
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 )
 
 // A derived label asks a question about a cell: whether it is one of some values, whether it is
 // filled, or how much time has passed.
 
-// Negative durations count as mistakes if at most one in this many is negative.
+// Negative durations stay outside the label's range if at most one in this many is negative.
 const valuesPerNegative = 20
 
 // deriveLabel makes p a derived label if the caller's options or its values call for one.
@@ -171,18 +170,27 @@ func (d *drafter) asElapsedLabel(p *profile) error {
 	return nil
 }
 
-// limitNegatives sets the range of a label that has the given number of durations. A few negative
-// ones are mistakes, and stay outside the range. A job limits each value to that range.
+// limitNegatives sets the range of a label that has the given number of durations, and asks about
+// negative ones. If they are few, they stay outside the range, so a job reads them as 0.
 func (d *drafter) limitNegatives(p *profile, r durationRange, values int) {
-	if r.negative > 0 && r.negative <= max(1, values/valuesPerNegative) {
-		r.low = 0
-		d.warn(p, fmt.Sprintf("the duration is negative in %s; training treats it as 0",
-			format.Count(r.negative, "row")))
-	} else if r.negative > 0 {
+	few := r.negative <= max(1, values/valuesPerNegative)
+	finding := fmt.Sprintf("the duration is negative in %d of %d rows", r.negative, values)
+	switch {
+	case r.negative == 0:
+	case few && p.column.Since != "" && r.low > -day.Seconds():
+		// An end on the day of its start may lack its time of day, so 0 is right.
+	case few:
 		d.questions = append(d.questions, Question{Flag: "as-is", Column: p.name,
-			Finding: fmt.Sprintf("the duration is negative in %d of %d rows", r.negative, values),
+			Finding: finding + ", and would count as 0",
+			Hint: "correct or empty those cells, or name a placeholder with --missing VALUE; if 0 is " +
+				"right, pass --as-is"})
+	default:
+		d.questions = append(d.questions, Question{Flag: "as-is", Column: p.name, Finding: finding,
 			Hint: "check its start, which --since names, and its end; if the model should predict " +
 				"negative values, pass --as-is"})
+	}
+	if few {
+		r.low = max(r.low, 0)
 	}
 	p.setElapsedRange(r.low, r.high)
 }
@@ -203,11 +211,6 @@ func (d *drafter) dateLabelError(p *profile) error {
 		hints = []string{"to predict a duration, name its end with --label and its start with --since"}
 	}
 	return usererr.WithHint(errors.New("the column contains dates"), strings.Join(hints, "; "))
-}
-
-// warn records a warning about a column.
-func (d *drafter) warn(p *profile, text string) {
-	d.warnings = append(d.warnings, fmt.Sprintf("column %s: %s", p.name, text))
 }
 
 // derivesLabel reports whether the label must be derived from the pooled cells of all files as they

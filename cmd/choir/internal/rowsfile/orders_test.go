@@ -257,9 +257,9 @@ func TestDraftDerivesLabels(t *testing.T) {
 		"a date": {files: append(olist, olist...), label: "delivered_at",
 			refusal: "--label delivered_at --since booked; .*--label delivered_at --filled"},
 		"since": {files: append(olist, olist...), label: "delivered_at",
-			flags: DraftFlags{Since: "booked", LabelDelay: "0"},
+			flags: DraftFlags{Since: "booked", LabelDelay: "0"}, asIs: true,
 			want: all("delivered_at, kind: numeric, max: 20, required: true, duration: days, since: booked",
-				"booked, kind: time", "the duration is negative in [12] row")},
+				"booked, kind: time")},
 		"since a later date": {files: olist, label: "booked", flags: DraftFlags{Since: "promised"},
 			refusal: "--label promised --since booked"},
 		"since a number": {files: olist, label: "delivered_at", flags: DraftFlags{Since: "price"},
@@ -412,7 +412,7 @@ func TestDraftsAgreeWithImports(t *testing.T) {
 		}))
 	}
 	negative := func(n int) draftCase {
-		return draftCase{label: "took", want: all("negative in 1 row;"), not: all("min: -"),
+		return draftCase{label: "took", refusal: "negative in 1 of .* would count as 0",
 			files: all(rows("x,took", n, func(i int) string {
 				return fmt.Sprintf("%d,%s", i*37%50,
 					cmp.Or(onlyIf(i == 5, "-01:00:00"), fmt.Sprint(25+i%60, ":10:00")))

@@ -41,7 +41,7 @@ func TestDraftListsStatuses(t *testing.T) {
 			want: all(`back, kind: numeric.*pending`)},
 		"filled": {files: twice("x _ open"), flags: DraftFlags{Filled: true, Pending: open.Pending},
 			want: all(`pending: \[Open\], filled`)},
-		"since": {files: dates, label: "delivered_at", not: all("no row has"),
+		"since": {files: dates, label: "delivered_at", asIs: true, not: all("no row has"),
 			flags: DraftFlags{Since: "booked", Pending: open.Pending, LabelDelay: "0"},
 			want:  all(`pending.*since: booked`)},
 		"a value that no row has": {files: twice("paid lost opens"), positive: "lost", flags: open,

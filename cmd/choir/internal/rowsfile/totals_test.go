@@ -34,7 +34,10 @@ func linesFile(columns string) string {
 }
 
 func TestDraftsSumLines(t *testing.T) {
-	for _, c := range []struct{ columns, by, step, keep, want, not string }{
+	for _, c := range []struct {
+		columns, by, step, keep, want, not string
+		asIs                               bool
+	}{
 		{columns: "order_id time customer_id item title shelf promo units", by: "item",
 			want: "step: 1d, totals: true}|logPredictions|splitBy: 1d|name: shelf|" +
 				"--keep promo|--keep title|count as 0|part: weekday",
@@ -51,7 +54,9 @@ func TestDraftsSumLines(t *testing.T) {
 		{columns: "time item one", by: "item", step: "1h", want: "step: 1h|part: hour"},
 		{columns: "date item one", by: "item", step: "1h", want: "are 1d apart"},
 		{columns: "time item promo units", by: "item", keep: "promo",
-			want: "plans: [promo]|previous value"},
+			want: "column promo: it differs|previous value", not: "plans:"},
+		{columns: "time item promo units", by: "item", keep: "promo", asIs: true,
+			want: "plans: [promo]", not: "previous value"},
 		{columns: "time item holiday units", by: "item", keep: "holiday", want: "plans: [holiday]",
 			not: "previous value"},
 		{columns: "time item shelf units", by: "item", keep: "shelf", want: "totals: true}"},
@@ -65,7 +70,7 @@ func TestDraftsSumLines(t *testing.T) {
 		if c.keep != "" {
 			flags.Keep = []string{c.keep}
 		}
-		d, err := draftChainFrom(t, SchemaSource{Flags: &Flags{}, DraftFlags: flags,
+		d, err := draftChainFrom(t, SchemaSource{Flags: &Flags{AsIs: c.asIs}, DraftFlags: flags,
 			Draft: infer.DraftOptions{Assume: true}, Review: SchemaSource.CheckLeakage}, "", file,
 			strings.ReplaceAll(file, "2020-", "2021-"))
 		got := fmt.Sprint(err)
