@@ -11,16 +11,11 @@ import (
 )
 
 // checkLabelInputs refuses to start if one job's label is another's input, which is probably
-// leakage. Jobs that already run unchanged only cause a warning, so that their nodes keep serving.
+// leakage.
 func (d *deployment) checkLabelInputs() error {
 	for _, j := range d.jobs {
 		for _, other := range d.jobs {
-			err := j.checkLabelOf(other)
-			switch {
-			case err == nil:
-			case j.runsUnchanged() && other.runsUnchanged():
-				d.warn(err)
-			default:
+			if err := j.checkLabelOf(other); err != nil {
 				return err
 			}
 		}
@@ -43,15 +38,4 @@ func (j *folderJob) checkLabelOf(other *folderJob) error {
 	return usererr.WithHint(err, fmt.Sprintf("move it from columns to ignore in %s; if its value is "+
 		"known at prediction time, add known: [%s] to %s; see docs/how-to/up.md#run-several-jobs",
 		j.job.SchemaFile, strconv.Quote(other.schema.Label), shopsfile.Name))
-}
-
-// runsUnchanged reports whether an earlier start applied the job's current files. It assumes so if
-// up.json was lost.
-func (j *folderJob) runsUnchanged() bool {
-	for _, r := range j.state.records() {
-		if len(r.Shops) > 0 || r.Job.Name != "" {
-			return j.jobOnDisk.sameFiles(j.record.Job)
-		}
-	}
-	return j.folder.Started()
 }
