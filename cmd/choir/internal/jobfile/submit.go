@@ -67,7 +67,7 @@ func (s *Submission) Submit(
 		fmt.Fprintln(stderr, "choir: note:", note)
 	}
 	if note := s.ZoneNote(); note != "" {
-		fmt.Fprintln(stderr, "choir: warning:", note)
+		fmt.Fprintln(stderr, "choir: note:", note)
 	}
 	if note := s.MasksNote(); note != "" {
 		fmt.Fprintln(stderr, "choir: note:", note)

@@ -7,9 +7,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ZoneNote returns a warning if the job derives inputs from a time column that has no time zone.
-// Predictions then depend on the UTC offset in which a time is written. It returns "" for other
-// jobs.
+// ZoneNote says how times are read if the job derives inputs from a time column that has no time
+// zone. It returns "" for other jobs.
 func (s *Submission) ZoneNote() string {
 	if s.schema == nil || s.schema.Zone() != "" || schemas.HasTotals(s.schema) {
 		return ""
@@ -18,8 +17,7 @@ func (s *Submission) ZoneNote() string {
 	if at < 0 {
 		return ""
 	}
-	return fmt.Sprintf("column %s has no time zone. Outside a node, the model will therefore "+
-		"predict differently for 14:30Z and 16:30+02:00, although these are the same instant. To fix "+
-		"this, set a zone in %s, such as zone: Europe/Berlin, and submit a new job",
-		s.schema.Columns[at].Of, s.SchemaFile)
+	return fmt.Sprintf("column %s has no time zone, so hours and days are taken as written, except on "+
+		"a node whose table has a zone; to convert times that have a UTC offset, set one in %s, such as "+
+		"zone: Europe/Berlin, and submit a new job", s.schema.Columns[at].Of, s.SchemaFile)
 }

@@ -7,7 +7,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-func TestAJobWithHoursButNoZoneIsWarnedOf(t *testing.T) {
+func TestAJobWithHoursButNoZoneGetsANote(t *testing.T) {
 	at, hour := schemas.Column{Name: "at", Kind: schemas.Time}, schemas.Column{Part: schemas.PartHour,
 		Of: "at"}
 	hours := &schemas.Schema{Columns: []schemas.Column{at, hour}}
