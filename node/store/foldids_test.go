@@ -61,6 +61,9 @@ func TestAnotherSpellingOfIDsStopsAFile(t *testing.T) {
 				}
 				f.passes(text, one.refusal != "")
 			}
+			if got := f.named("t").FloatIDs(); (fmt.Sprint(got) == "[who]") == (name == "always integers") {
+				t.Errorf("the columns with ids such as 77.0 are %q", got)
+			}
 		})
 	}
 }

@@ -116,6 +116,9 @@ func (s *Store) Complete(ctx context.Context, until time.Time) (matured int, err
 // previously imported into the table.
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
+// FloatIDs returns the columns in which imports have stored hashed ids that were written like 77.0.
+func (s *Store) FloatIDs() []string { return s.importer.FloatIDs() }
+
 // SetDialect stores the format options (CSV dialect, number format and date format) of the table's
 // files. An import normally stores the options of the file that it reads. That is wrong if the file
 // was converted from another one. In that case, import it with Source.Unrelated set, and then call

@@ -103,6 +103,7 @@ func (r *Recipe) Fill(x *Index, row schemas.Row) {
 	if at, ok := r.seconds(row); ok {
 		for k := range r.entities {
 			r.fill(x, row, k, at)
+			r.clamp(row, k)
 		}
 	}
 }
@@ -122,8 +123,8 @@ func (r *Recipe) FillAll(rows []schemas.Row) {
 	}
 }
 
-// fill sets the features of entity number k, in the order of schemas.HistoryColumns. It reports
-// whether the entity has known earlier rows.
+// fill sets the features of entity number k, in the order of schemas.HistoryColumns, without
+// clamping them. It reports whether the entity has known earlier rows.
 func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 	id, ok := r.id(row, k)
 	p := x.entities[k].of(id)
@@ -153,6 +154,12 @@ func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 		usual := p.first(rows).numbers.minus(p.until(seen - windows[len(windows)-1]*r.step).numbers)
 		f = append(f, float64(finite(row[r.number]))-usual.mean())
 	}
+	return true
+}
+
+// clamp limits the features of entity number k to their columns' ranges.
+func (r *Recipe) clamp(row schemas.Row, k int) {
+	f := r.Features(row)[k*r.width:][:r.width]
 	for i, value := range f {
 		c := &r.columns[k*r.width+i]
 		f[i] = min(max(value, c.Min), c.Max)
@@ -160,7 +167,6 @@ func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 			f[i] = math.NaN()
 		}
 	}
-	return true
 }
 
 // relative replaces the five means of a series with features that mostly do not depend on its size.

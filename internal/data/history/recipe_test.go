@@ -279,7 +279,7 @@ func TestWarningsOfARequest(t *testing.T) {
 			}
 		}
 		request := []schemas.Row{newRow(s, monday+c.day*day, c.who, 1, nan, 1)}
-		got := NewRecipe(s).Complete(x, request, time.Unix(monday+18*day, 0))
+		got := NewRecipe(s).Complete(x, request, time.Unix(monday+18*day, 0)).Warnings
 		if (got == nil) != (c.want == "") || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
@@ -300,7 +300,7 @@ func TestShrinkKeepsTheNewestRows(t *testing.T) {
 	}
 	newest := slices.DeleteFunc(rows, func(r schemas.Row) bool { return r[timeAt] < float64(x.from) })
 	row := newRow(s, monday+60*day, 1, 1, nan, 1)
-	warnings := NewRecipe(s).Complete(x, []schemas.Row{row}, time.Time{})
+	warnings := NewRecipe(s).Complete(x, []schemas.Row{row}, time.Time{}).Warnings
 	if got, want := NewRecipe(s).Features(row), features(indexOf(s, newest), row); !near(got, want) ||
 		len(warnings) != 1 || !strings.Contains(warnings[0], "memory") {
 		t.Errorf("got %v with warnings %q, want %v", got, warnings, want)
@@ -315,15 +315,21 @@ func TestUnusualLevels(t *testing.T) {
 		x.Add(s, newRow(s, at, 1, 0, float64(100-100*(d/10))), true) // out of stock for ten days
 		x.Add(s, newRow(s, at, 2, 0, 2000), true)
 		x.Add(s, newRow(s, at-10*day, 3, 0, 5), true)
+		x.Add(s, newRow(s, at, 5, 0, s.LabelColumn().Max), true)
 	}
-	for who, want := range map[float64]string{1: "", 2: "raise max", 3: "used older rows", 4: "or none"} {
+	for who, want := range map[float64]string{1: "", 2: "raise max", 3: "used older rows", 4: "or none",
+		5: ""} {
 		row := newRow(s, monday+21*day, who)
 		f := r.Features(row)
 		if who == 4 {
 			f[0] = 7
 		}
 		err := r.CheckGiven([]schemas.Row{row})
-		got := strings.Join(r.Complete(x, []schemas.Row{row}, time.Time{}), "")
+		found := r.Complete(x, []schemas.Row{row}, time.Time{})
+		got := strings.Join(found.Warnings, "") + found.Refused[0]
+		if (found.Refused != nil) != (who == 2) {
+			t.Errorf("entity %v: refused %v", who, found.Refused)
+		}
 		if err != nil {
 			got = err.Error()
 		}

@@ -9,17 +9,11 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Complete is like Fill for the rows of a prediction request, and returns warnings for the client.
-// A row without a time is predicted for `now`. A row that brings any of an entity's features keeps
-// them.
-func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings []string) {
-	warn := func(text string) {
-		if text != "" && !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
-		}
-	}
+// Complete is like Fill for the rows of a prediction request. A row without a time is predicted for
+// `now`. A row that brings any of an entity's features keeps them.
+func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (found Findings) {
 	latest := int64(-1) // the latest time that was looked up
-	for _, row := range rows {
+	for i, row := range rows {
 		at, dated := r.seconds(row)
 		if !dated {
 			at = now.Unix()
@@ -31,26 +25,31 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 			}
 			latest = max(latest, at)
 			if !dated {
-				warn("history: a row has no time; used the current time")
+				found.Warn("history: a row has no time; used the current time")
 			}
 			if !r.fill(x, row, k, at) {
-				warn("history: no earlier rows are known for this " + entity + "; predicted without them")
-			} else {
-				warn(r.checkLevel(k, features))
+				found.Warn("history: no earlier rows are known for this " + entity + "; predicted without them")
+				continue
 			}
+			if r.season > 0 {
+				found.Warn(r.levelWarning(entity, features))
+			}
+			if r.season > 0 && k == 0 { // the first entity is the series
+				found.CheckLevel(i, features[levelAt], r.schema.LabelColumn())
+			}
+			r.clamp(row, k)
 		}
 	}
 	if latest >= 0 {
 		if text, fix := r.staleness(x, latest); text != "" {
-			warn("stale history: " + text + "; " + fix)
+			found.Warn("stale history: " + text + "; predicted from the known rows; " + fix)
 			x.stale = staleRequests{x.stale.recentRows(now) + len(rows), latest, now}
 		}
 	}
 	if x.from > 0 {
-		warn("history: the rows before " + r.date(x.from) + " do not fit in the node's memory; raise " +
-			"memory in its configuration")
+		found.Warn(MemoryWarning("rows", r.date(x.from)))
 	}
-	return warnings
+	return found
 }
 
 // Positions among the features of a series; see schemas.HistoryColumns.
@@ -73,19 +72,13 @@ func (r *Recipe) CheckGiven(rows []schemas.Row) error {
 	return nil
 }
 
-// checkLevel says why the level of entity number k is unreliable. It returns "" if the level is
-// sound, and for events.
-func (r *Recipe) checkLevel(k int, features []float64) string {
-	switch c := &r.columns[k*r.width+levelAt]; {
-	case r.season == 0:
+// levelWarning says which rows the level of a series lacks, if any.
+func (r *Recipe) levelWarning(entity string, features []float64) string {
+	switch {
 	case !isGiven(features[levelAt]):
-		return "history: this " + r.schema.History.By[k] + " has no final labels; predicted without them"
-	case features[levelAt] >= c.Max && r.schema.LabelColumn().Kind == schemas.Numeric:
-		return fmt.Sprintf("history: recent values of %s exceed the model's max of %v, so the forecast "+
-			"is too low; raise max in the job's schema", r.schema.Label, c.Max)
+		return "history: this " + entity + " has no final labels; predicted without them"
 	case !isGiven(features[mean7At]) && r.step >= day: // with shorter steps, the level spans more
-		return "history: this " + r.schema.History.By[k] + " has no rows in the last seven known " +
-			"steps; used older rows"
+		return "history: this " + entity + " has no rows in the last seven known steps; used older rows"
 	}
 	return ""
 }

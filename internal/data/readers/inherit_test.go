@@ -152,6 +152,25 @@ func TestInheritInBatchPrediction(t *testing.T) {
 	}
 }
 
+func TestScoringWithoutTheGroupColumn(t *testing.T) {
+	const csv = "total,qty,cancelled\n10,1,\n,2,"
+	for _, text := range []string{csv, asJSONLines(csv)} {
+		for asIs, want := range map[bool]string{false: "[10 1]", true: "[10 1][NaN 2]"} {
+			got := ""
+			skipped, err := readers.Format("").ReadForScoring(strings.NewReader(text), "f",
+				datatest.SchemaOf(t, linesJSON), readers.CSV{AsIs: asIs}, &readers.Scoring{},
+				func(_ int, row schemas.Row) error {
+					got += fmt.Sprint(row[2:4])
+					return nil
+				})
+			refused := strings.Contains(fmt.Sprint(skipped.First), "order, so the empty cell in total")
+			if got != want || refused == asIs || err != nil {
+				t.Errorf("as is %v: got %s, %+v, %v; want %s", asIs, got, skipped, err, want)
+			}
+		}
+	}
+}
+
 func TestInheritedColumnSelectsRows(t *testing.T) {
 	csv := linesHeader + "A,10,1,,a\nA,,2,,a\nB,20,3,,a"
 	for _, text := range []string{csv, asJSONLines(csv)} {

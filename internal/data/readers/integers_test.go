@@ -43,9 +43,20 @@ func TestIDsInFilesAndRequests(t *testing.T) {
 	if !errors.Is(err, validate.ErrRejected) {
 		t.Errorf("two spellings without AsIs: %v", err)
 	}
-	skipped, err := readers.FormatCSV.ReadForScoring(strings.NewReader("customer\n77.0\n"), "f", s,
-		readers.CSV{Unlabelled: true}, &readers.Scoring{}, ignore)
-	if err != nil || !strings.Contains(fmt.Sprint(skipped.Warnings), "will not match the same id") {
-		t.Errorf("no warning of 77.0 in a file to score: %#v, %v", skipped, err)
+	for _, c := range []struct {
+		asIs     bool
+		floatIDs []string
+		want     string // the scored lines
+	}{{want: "3"}, {asIs: true, want: "23"}, {floatIDs: []string{"customer"}, want: "23"}} {
+		got := ""
+		skipped, err := readers.FormatCSV.ReadForScoring(strings.NewReader("customer\n77.0\n78\n"), "f", s,
+			readers.CSV{AsIs: c.asIs}, &readers.Scoring{FloatIDs: c.floatIDs},
+			func(line int, _ schemas.Row) error {
+				got += fmt.Sprint(line)
+				return nil
+			})
+		if got != c.want || strings.Contains(fmt.Sprint(skipped.First), "--as-is") != (got == "3") {
+			t.Errorf("%+v: scored the lines %s: %+v, %v", c, got, skipped, err)
+		}
 	}
 }

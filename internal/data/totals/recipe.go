@@ -93,17 +93,28 @@ func (r *Recipe) Fill(t *Table, row schemas.Row) {
 // FillAt sets the features of a row from the totals up to `lead` steps before it. They are missing if
 // the series had not sold by then.
 func (r *Recipe) FillAt(t *Table, row schemas.Row, lead int) {
+	r.fill(t, row, lead)
+	r.clamp(row)
+}
+
+// fill is FillAt without clamping.
+func (r *Recipe) fill(t *Table, row schemas.Row, lead int) {
 	s, step := r.Locate(t, row)
 	origin, features := step-lead, append(row[r.lead:r.lead], float64(lead))
 	if s != nil && s.totals.until(origin) > 0 {
 		features = r.appendFeatures(features, t, s, row, origin, step)
 	}
-	for i := range r.columns {
-		c := &r.columns[i]
-		if i < len(features) && !math.IsNaN(features[i]) {
-			row[r.lead+i] = min(max(features[i], c.Min), c.Max)
-		} else {
-			row[r.lead+i] = math.NaN() // the bits of a computed NaN differ between processors
+	for i := len(features); i < len(r.columns); i++ {
+		row[r.lead+i] = math.NaN()
+	}
+}
+
+// clamp limits a row's features to their columns' ranges.
+func (r *Recipe) clamp(row schemas.Row) {
+	for i, value := range row[r.lead:][:len(r.columns)] {
+		row[r.lead+i] = min(max(value, r.columns[i].Min), r.columns[i].Max)
+		if math.IsNaN(value) { // the bits of a computed NaN differ between processors
+			row[r.lead+i] = math.NaN()
 		}
 	}
 }

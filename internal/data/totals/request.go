@@ -6,28 +6,26 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 )
 
-// Complete prepares the rows of a prediction request, and returns warnings for the client. It reads
-// the newest totals before each row, and fills in missing attributes and plans. A row without a time
-// is for the next step. A row that brings any feature stays as it is.
-func (r *Recipe) Complete(t *Table, rows []schemas.Row) (warnings []string) {
-	warn := func(text string) {
-		if text != "" && !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
-		}
-	}
-	for _, row := range rows {
+// Complete prepares the rows of a prediction request. It reads the newest totals before each row, and
+// fills in missing attributes and plans. A row without a time is for the next step. A row that brings
+// any feature stays as it is.
+func (r *Recipe) Complete(t *Table, rows []schemas.Row) (found history.Findings) {
+	label := r.schema.LabelColumn()
+	for i, row := range rows {
 		if !slices.ContainsFunc(row[r.lead:], isGiven) {
-			r.complete(t, row, warn)
+			r.complete(t, row, found.Warn)
+			found.CheckLevel(i, row[r.lead+levelAt], label)
+			r.clamp(row)
 		}
 	}
 	if t.from > 0 {
-		warn("history: the totals before " + t.Date(t.from) + " do not fit in the node's memory; raise " +
-			"memory in its configuration")
+		found.Warn(history.MemoryWarning("totals", t.Date(t.from)))
 	}
-	return warnings
+	return found
 }
 
 // CheckGiven returns an error if a row brings features, but not its lead, level and scale.
@@ -47,6 +45,7 @@ const levelAt, scaleAt = 1, 2
 
 func isGiven(x float64) bool { return !math.IsNaN(x) }
 
+// complete prepares one row, without clamping its features.
 func (r *Recipe) complete(t *Table, row schemas.Row, warn func(string)) {
 	if _, dated := t.wall(row[r.time]); !dated && !t.IsEmpty() {
 		warn("history: a row has no time; forecast " + t.Date(t.End()))
@@ -57,19 +56,16 @@ func (r *Recipe) complete(t *Table, row schemas.Row, warn func(string)) {
 	if s != nil {
 		r.fillInputs(t, s, step, row, warn)
 	}
-	r.FillAt(t, row, step-origin)
-	switch level := row[r.lead+levelAt]; {
-	case !isGiven(level):
+	r.fill(t, row, step-origin)
+	switch {
+	case !isGiven(row[r.lead+levelAt]):
 		warn("history: no earlier rows are known for this " + entity + "; predicted without them")
 	case step-origin > r.horizon:
-		warn(fmt.Sprintf("stale history: the model forecasts %s ahead, but %s is known only up to %s; "+
-			"import the newest rows, or train a model with a longer horizon", r.schema.History.Horizon,
-			r.schema.Label, t.Date(origin)))
+		warn(fmt.Sprintf("stale history: %s is known only up to %s, so the forecast is extrapolated beyond "+
+			"the evaluated horizon of %s; import the newest rows, or train a model with a longer horizon",
+			r.schema.Label, t.Date(origin), r.schema.History.Horizon))
 	case !t.IsActive(s, origin):
 		warn("history: this " + entity + " has long stopped selling")
-	case level >= r.high:
-		warn(fmt.Sprintf("history: recent values of %s exceed the model's max of %v, so the forecast "+
-			"is too low; raise max in the job's schema", r.schema.Label, r.high))
 	}
 }
 

@@ -317,6 +317,23 @@ func TestShrinkKeepsTheNewestTotals(t *testing.T) {
 	}
 }
 
+func TestRequestsBeyondTheModel(t *testing.T) {
+	job := jobOf(t, "1d", "3d", "UTC")
+	high := job.LabelColumn().Max
+	full := fmt.Sprintf(",%v,0", high)
+	table := Of(job, later, rowsOf(t, job, daily(0, 30, ",a,4,0", ",b"+full, ",c"+full, ",c"+full)...))
+	r := NewRecipe(job)
+	rows := rowsOf(t, job, date(40)+",a,,0", date(30)+",b,,0", date(30)+",c,,0")
+	found := r.Complete(table, rows)
+	if len(found.Refused) != 1 || !strings.Contains(found.Refused[2], "raise max") {
+		t.Errorf("refused %v, want only the item that sells twice the max", found.Refused)
+	}
+	if level := float32(rows[0][r.lead+levelAt]); level != 4 || len(found.Warnings) != 1 ||
+		!strings.Contains(found.Warnings[0], "extrapolated") {
+		t.Errorf("beyond the horizon, the level is %v, with the warnings %q", level, found.Warnings)
+	}
+}
+
 func TestCancelledLinesAreNoDemand(t *testing.T) {
 	s := schemas.WithoutHistoryColumns(jobOf(t, "1d", "7d", ""))
 	s.Columns = append(s.Columns, schemas.Column{Name: "void", Kind: schemas.Boolean, Cancelled: true})

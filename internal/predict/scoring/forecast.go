@@ -10,7 +10,14 @@ type Forecast struct {
 	Steps   []string `json:"steps"`  // their dates, in the shop's time zone
 	Series  []Series `json:"series"`
 
-	Warnings []string `json:"warnings,omitempty"`
+	Refused  []Refusal `json:"refused,omitempty"`
+	Warnings []string  `json:"warnings,omitempty"`
+}
+
+// Refusal says why an item has no forecast.
+type Refusal struct {
+	ID    map[string]string `json:"id"` // by column
+	Error string            `json:"error"`
 }
 
 // Series holds one item's forecasts, parallel to Forecast.Steps.

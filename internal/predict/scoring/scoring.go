@@ -28,6 +28,8 @@ type Model struct {
 	Schema  *schemas.Schema   `json:"schema"`
 	Dialect *dialects.Dialect `json:"dialect"` // format options of the node's table, or nil
 	Refuses bool              `json:"refuses"` // whether unknown values are errors
+	// FloatIDs names the columns whose hashed ids the node's table has stored as 77.0.
+	FloatIDs []string `json:"float_ids,omitempty"`
 	// Shared and Personal identify the federated and the personal model. Personal is empty if there
 	// is no personal model.
 	Shared   string `json:"shared"`
@@ -146,6 +148,8 @@ type Predictions struct {
 	Cut       int                  `json:",omitempty"` // number of texts that the encoder truncated
 	Notes     []string             // warnings about the request
 	Log       predictionlog.Counts `json:",omitzero"` // for the whole file; see Request.Last
+	// Refused maps a row's index to the reason why its outputs are wrong. They must not be used.
+	Refused map[int]string `json:",omitempty"`
 }
 
 // Scorer computes predictions for batches of rows with one release.

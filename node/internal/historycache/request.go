@@ -15,15 +15,15 @@ func (l *Lookup) CheckGiven(rows []schemas.Row) error {
 	return l.OfTotals.CheckGiven(rows)
 }
 
-// Complete sets the history features of a request's rows, and returns warnings for the client.
-func (l *Lookup) Complete(rows []schemas.Row, now time.Time) (warnings []string, err error) {
+// Complete sets the history features of a request's rows.
+func (l *Lookup) Complete(rows []schemas.Row, now time.Time) (found history.Findings, err error) {
 	if l.OfTotals == nil {
-		err = l.With(func(x *history.Index) { warnings = l.Recipe.Complete(x, rows, now) })
-		return warnings, err
+		err = l.With(func(x *history.Index) { found = l.Recipe.Complete(x, rows, now) })
+		return found, err
 	}
 	t, err := l.Totals()
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	return l.OfTotals.Complete(t.Table, rows), nil
 }

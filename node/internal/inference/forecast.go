@@ -189,7 +189,7 @@ func (f *forecaster) run(ctx context.Context, active []*totals.Series) error {
 		f.deps.Recorder.TryFlush()
 		f.deps.Recorder.EndFile(m.model.Name)
 	}
-	f.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(active) * f.steps))
+	f.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(f.reply.Series) * f.steps))
 	return nil
 }
 
@@ -198,7 +198,8 @@ func (f *forecaster) add(scorer scoring.Scorer, some []*totals.Series) error {
 	for _, s := range some {
 		rows = append(rows, f.grid.Rows(s)...)
 	}
-	f.warn(f.recipe.Complete(f.table, rows)...)
+	found := f.recipe.Complete(f.table, rows)
+	f.warn(found.Warnings...)
 	var logged *recording
 	if f.logged {
 		logged = f.startRecording(f.release, &prediction{rows: rows, at: f.deps.Now()}, nil)
@@ -210,7 +211,15 @@ func (f *forecaster) add(scorer scoring.Scorer, some []*totals.Series) error {
 	if err != nil {
 		return err
 	}
+	// A series has a value for all of its steps or for none.
+	refused := map[int]string{}
+	for row, reason := range found.Refused {
+		for step := range f.steps {
+			refused[row-row%f.steps+step] = reason
+		}
+	}
 	if logged != nil {
+		logged.omit(refused)
 		f.deps.Recorder.AddFromFile(&logged.Served)
 	}
 	schema := f.release.model.Schema
@@ -218,6 +227,10 @@ func (f *forecaster) add(scorer scoring.Scorer, some []*totals.Series) error {
 		one := scoring.Series{ID: map[string]string{}}
 		for k, column := range schemas.EntityColumns(schema, schema.History.By[0]) {
 			one.ID[column] = s.Names[k]
+		}
+		if reason := refused[i*f.steps]; reason != "" {
+			f.reply.Refused = append(f.reply.Refused, scoring.Refusal{ID: one.ID, Error: reason})
+			continue
 		}
 		for step := range f.steps {
 			one.Add(a, i*f.steps+step)

@@ -1,11 +1,15 @@
 package inference
 
 import (
+	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/scoring"
 	"choir.example/model"
 	"choir.example/node/internal/historycache"
 	"choir.example/node/internal/storetest"
@@ -67,6 +71,40 @@ func TestForecastRequests(t *testing.T) {
 		if w.Code != c.code || !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%q with %q: %d %s", c.query, c.body, w.Code, w.Body)
 		}
+	}
+}
+
+func TestASeriesAboveTheMaxGetsNoForecast(t *testing.T) {
+	s := answeringServer(t)
+	lines := teaLines
+	for day := range 3 {
+		lines += fmt.Sprintf("hit,2024-01-0%d,no,98\nhit,2024-01-0%[1]d,no,99\n", day+1)
+	}
+	useForecast(t, s, lines)
+	w := ask(s.handler(), "GET", "/v2/models/toy/forecast", "", s.token.show)
+	var f scoring.Forecast
+	if err := json.Unmarshal(w.Body.Bytes(), &f); err != nil || len(f.Series) != 2 || !f.Has(3) ||
+		len(f.Refused) != 1 || f.Refused[0].ID["item"] != "hit" {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	for item, code := range map[string]int{"tea": 200, "new": 200, "hit": 400} {
+		w := ask(s.handler(), "POST", inferPath,
+			`{"inputs":[{"name":"item","datatype":"BYTES","shape":[1],"data":["`+item+`"]}]}`, s.token.show)
+		if w.Code != code || strings.Contains(w.Body.String(), "raise max") != (code == 400) {
+			t.Errorf("%s: %d %s", item, w.Code, w.Body)
+		}
+	}
+}
+
+func TestRefusedRowsAreNotLogged(t *testing.T) {
+	var r recording
+	for i := range 4 {
+		r.Entries = append(r.Entries, predictionlog.Entry{At: int64(i)})
+		r.Rows = append(r.Rows, schemas.Row{float64(i)})
+	}
+	r.omit(map[int]string{0: "too high", 2: "too high"})
+	if fmt.Sprint(r.Rows) != "[[1] [3]]" || len(r.Entries) != 2 || r.Entries[1].At != 3 {
+		t.Errorf("kept %v and %+v", r.Rows, r.Entries)
 	}
 }
 

@@ -2,9 +2,11 @@ package inference
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/historycache"
 )
@@ -45,38 +47,44 @@ func (h *historyFeatures) prepare() {
 	}
 }
 
-// complete sets the history features of a request's rows, and returns warnings.
-func (h *historyFeatures) complete(rows []schemas.Row, now time.Time) (warnings []string, _ error) {
+// complete sets the history features of a request's rows.
+func (h *historyFeatures) complete(rows []schemas.Row, now time.Time) (found history.Findings, _ error) {
 	if h == nil {
-		return nil, nil
+		return found, nil
 	}
 	l, err := h.lookup()
 	if err := l.CheckGiven(rows); err != nil {
-		return nil, newRequestError(failedInputs, err)
+		return found, newRequestError(failedInputs, err)
 	}
 	if err == nil {
-		warnings, err = l.Complete(rows, now)
+		found, err = l.Complete(rows, now)
 	}
 	if errors.Is(err, historycache.ErrOtherScale) {
-		return nil, newRequestError(failedHistory, err)
+		return found, newRequestError(failedHistory, err)
 	}
 	if err != nil {
-		return nil, newRequestError(failedHistory, errHistory)
+		return found, newRequestError(failedHistory, errHistory)
 	}
-	return warnings, nil
+	return found, nil
 }
 
 var errHistory = errors.New("history: the node cannot read its rows; see choir node status")
 
 // completeOnline is like complete, but an unreadable table stops only forecasts. A checkout is better
-// served with the prediction for a new customer than with none.
+// served with the prediction for a new customer than with none. A refused row is an error, because
+// a reply cannot omit a row.
 func (h *historyFeatures) completeOnline(rows []schemas.Row, now time.Time) ([]string, error) {
-	warnings, err := h.complete(rows, now)
+	found, err := h.complete(rows, now)
 	if errors.Is(err, errHistory) && !schemas.IsForecast(h.schema) {
 		return []string{"history: the node cannot read its rows; predicted without them; see choir " +
 			"node status"}, nil
 	}
-	return warnings, err
+	for i := range rows {
+		if reason, refused := found.Refused[i]; refused {
+			return nil, newRequestError(failedInputs, fmt.Errorf("row %d: %s", i+1, reason))
+		}
+	}
+	return found.Warnings, err
 }
 
 // clear removes the features from rows that wait for feedback, so that none outlives an erasure.

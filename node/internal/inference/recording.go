@@ -2,6 +2,7 @@ package inference
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -122,6 +123,14 @@ func (h *historyFeatures) record(entries []predictionlog.Entry) {
 			entries[i].Naive = l.Naive(x, entries[i].Inputs).List()
 		}
 	})
+}
+
+// omit removes the refused rows, once all rows have their predictions.
+func (r *recording) omit(refused map[int]string) {
+	for _, i := range slices.Backward(slices.Sorted(maps.Keys(refused))) {
+		r.Entries = slices.Delete(r.Entries, i, i+1)
+		r.Rows = slices.Delete(r.Rows, i, i+1)
+	}
 }
 
 // adjust records the federated model's outputs for the next rows. If `personal` is not nil, it then

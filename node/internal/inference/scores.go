@@ -36,6 +36,7 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema,
 			table.InputSchema()), new(dialects.Dialect)
 		*about.Dialect, err = table.Dialect()
+		about.FloatIDs = table.FloatIDs()
 		if own := table.Schema(); schemas.CanLogPredictions(own) {
 			about.Logs, about.Identifiers = own.LogPredictions, scoring.IdentifierColumns(own)
 		}
@@ -143,7 +144,7 @@ func (s *Server) scoreBatch(
 	if err != nil {
 		return a, err
 	}
-	notes, err := m.historyFeatures.complete(rows, s.deps.Now())
+	found, err := m.historyFeatures.complete(rows, s.deps.Now())
 	if err != nil {
 		return a, err
 	}
@@ -171,13 +172,16 @@ func (s *Server) scoreBatch(
 		return a, err
 	}
 	a, err = scorer.Score(q, rows, owned)
-	a.Cut, a.Notes = cut, append(a.Notes, notes...)
+	a.Cut = cut
+	a.Notes = append(a.Notes, found.Warnings...)
+	a.Refused = found.Refused
 	if errors.Is(err, predictor.ErrRequest) {
 		return a, newRequestError(failedOutputs, err)
 	} else if err != nil {
 		return a, err
 	}
 	if logged != nil {
+		logged.omit(found.Refused)
 		s.deps.Recorder.AddFromFile(&logged.Served)
 	}
 	if q.Last && s.deps.Recorder != nil {
@@ -190,7 +194,7 @@ func (s *Server) scoreBatch(
 		a.Strangers += n
 	}
 	a.Outputs = m.replies.add(a.Outputs)
-	s.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(rows)))
+	s.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(rows) - len(a.Refused)))
 	return a, nil
 }
 

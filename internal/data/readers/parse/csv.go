@@ -46,7 +46,7 @@ type tableReader struct {
 
 	filterField int // index of the field that Config.Filter tests
 
-	groupField      int   // index of the field with the row's group; set only if columns inherit
+	groupField      int   // index of the field with the row's group, or -1; set only if columns inherit
 	inheritedFields []int // index of the field for each element of inheritance.columns
 }
 

@@ -25,10 +25,6 @@ type fieldParser struct {
 	fileForm       string               // the number format of the columns that have none of their own
 	numbers        []numberParser       // one parser per column
 	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
-	// floatIDs holds, for each column of hashed ids, the first id that was written as a float, such
-	// as 77.0. It is quoted in a warning, and only set for predictions: unlike a table, a model does
-	// not know how its ids were written.
-	floatIDs []string
 	// openCounts holds two counts for each open category column: the number of values read, and how
 	// many of them are not listed as categories.
 	openCounts [][2]int
@@ -56,8 +52,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 		form = dialects.NumbersComma
 	}
 	f := fieldParser{config: config, yes: schemas.Composed(config.Positive),
-		numbers: make([]numberParser, len(s.Columns)), ids: make([]map[string]float64,
-			len(s.Columns)), floatIDs: make([]string, len(s.Columns))}
+		numbers: make([]numberParser, len(s.Columns)), ids: make([]map[string]float64, len(s.Columns))}
 	if f.growth = config.Growth; f.growth == nil && s.Grow {
 		f.growth = growth.New(s)
 	}
@@ -126,9 +121,10 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	// a different hash in new rows.
 	if schemas.FoldsIDs(s, c) {
 		text = schemas.FoldedID(text)
-	} else if c.Hashed && f.config.scoring != nil && f.floatIDs[k] == "" &&
-		schemas.WrittenAsFloat(text) {
-		f.floatIDs[k] = strings.Clone(text)
+	} else if c.Hashed && !f.config.AsIs {
+		if err := f.config.scoring.checkSpelling(c, text); err != nil {
+			return err
+		}
 	}
 	if id, known := f.lookUpID(s, k, text); known {
 		into[0] = id
@@ -311,13 +307,6 @@ func (f *fieldParser) thousandsWarnings(s *schemas.Schema) (all []string) {
 // warnings returns warnings about values that may have been misinterpreted. Call it after the last
 // row.
 func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
-	for i, id := range f.floatIDs {
-		if id != "" {
-			all = append(all, fmt.Sprintf("column %s: the id %s has a decimal point, so it will not match "+
-				"the same id written as an integer; keep one spelling, or set foldIds: true in a new table",
-				s.Columns[i].Name, schemas.Quoted(id)))
-		}
-	}
 	for i, n := range f.openCounts {
 		if values, unlisted := n[0], n[1]; 3*unlisted > values {
 			all = append(all, fmt.Sprintf("column %s: %d of %d values are not among the column's "+

@@ -34,6 +34,7 @@ type inheritance struct {
 	sparse bool
 	// scoring is true in batch prediction, which needs a result for every line.
 	scoring  bool
+	asIs     bool // whether a line that is scored without the group column may have empty cells
 	started  bool // whether the file's first group has begun
 	headless int  // number of lines that were skipped with errHeadless
 }
@@ -41,7 +42,7 @@ type inheritance struct {
 // newInheritance returns nil if none of the columns that are read inherits.
 func newInheritance(s *schemas.Schema, f *fieldParser) *inheritance {
 	h := &inheritance{schema: s, missing: f.missing, group: schemas.GroupIndex(s),
-		scoring: f.config.scoring != nil}
+		scoring: f.config.scoring != nil, asIs: f.config.AsIs}
 	for k := range s.Columns {
 		if c := &s.Columns[k]; (c.Inherit || c.Owner && !c.Group) && !f.config.scoring.skips(k) {
 			h.columns = append(h.columns, k)
@@ -77,6 +78,7 @@ var (
 		"inherited values; export all lines of a group together, with that line first")
 	errOtherOwner = errors.New("the customer differs from that on the first line of this row's " +
 		"group; correct the row, or choose a group column that identifies one order")
+	errNoGroup = errors.New("the row lacks the group column")
 )
 
 // errHeadless means that the file starts in the middle of a line's group, and so lacks that group's
@@ -87,6 +89,9 @@ var errHeadless = errors.New("the first line of the group is missing")
 func (h *inheritance) fill(group any, cells []any) error {
 	damaged := h.damaged
 	h.damaged = damaged && !h.sparse
+	if group == (absentCell{}) {
+		return h.checkUngrouped(cells)
+	}
 	if h.isEmpty(group) {
 		return nil
 	}
@@ -116,6 +121,18 @@ func (h *inheritance) fill(group any, cells []any) error {
 		return h.skipHeadless(first)
 	}
 	return nil
+}
+
+// checkUngrouped refuses to score a line without the group column if training might have filled one
+// of its cells from another line.
+func (h *inheritance) checkUngrouped(cells []any) error {
+	at := slices.IndexFunc(cells, func(cell any) bool { return cell != absentCell{} && h.isEmpty(cell) })
+	if !h.scoring || h.asIs || at < 0 {
+		return nil
+	}
+	return fmt.Errorf("%w %s, so the empty cell in %s cannot inherit from the group's first line; "+
+		"export that column, or add --as-is if each row is complete", errNoGroup,
+		h.schema.Columns[h.group].Name, h.schema.Columns[h.columns[at]].Name)
 }
 
 // changesOwner reports whether a later line names an owner that its first line does not.
@@ -221,7 +238,7 @@ func (f *rowReader) inheritError(line int, err error) error {
 		return err
 	}
 	if err == nil || errors.Is(err, errFirstDamaged) || errors.Is(err, errFirstTooFar) ||
-		errors.Is(err, errFirstAbsent) || errors.Is(err, errOtherOwner) {
+		errors.Is(err, errFirstAbsent) || errors.Is(err, errOtherOwner) || errors.Is(err, errNoGroup) {
 		return f.badRow(line, err)
 	}
 	name, line := f.locator.Place(f.name, line)
@@ -244,14 +261,8 @@ func (f *tableReader) findInherited() error {
 	switch {
 	case h.declared() == 0:
 		f.inherits = nil
-	case f.groupField >= 0:
-	case f.fields.config.scoring == nil:
+	case f.groupField < 0 && !h.scoring:
 		return fmt.Errorf("%s: %w", f.name, validate.MissingColumnError(f.schema, h.group))
-	default:
-		f.inherits = nil
-		f.skipped.Warnings = append(f.skipped.Warnings, fmt.Sprintf("the file lacks the group column "+
-			"%s, so no line inherits values from the first line of its group",
-			f.schema.Columns[h.group].Name))
 	}
 	return nil
 }
@@ -275,7 +286,11 @@ func (f *tableReader) nextLine() (line int, texts []string, err error) {
 	for i, field := range f.inheritedFields {
 		cells[i] = texts[field]
 	}
-	err = h.fill(texts[f.groupField], cells)
+	var group any = absentCell{}
+	if f.groupField >= 0 {
+		group = texts[f.groupField]
+	}
+	err = h.fill(group, cells)
 	for i, field := range f.inheritedFields {
 		texts[field] = CellText(cells[i])
 	}
@@ -304,7 +319,7 @@ func (f *LineReader) nextLine() ([]byte, error) {
 		h.damaged = true
 		return text, nil
 	}
-	var group any
+	var group any = absentCell{}
 	keys, cells := make([]string, len(h.columns)), make([]any, len(h.columns))
 	for i, k := range h.columns {
 		keys[i], cells[i] = f.schema.Columns[k].Name, absentCell{}

@@ -30,6 +30,8 @@ type Scoring struct {
 	// category. It receives the column, the reason and the substitute value. If Unknown is nil,
 	// such a value makes the row invalid.
 	Unknown func(column, why, taken string)
+	// FloatIDs names the columns of hashed ids that the node's table has stored as 77.0, and not as 77.
+	FloatIDs []string
 
 	dialects.Layout
 	// Cells holds the raw cells of the current row, or a single line of JSON. It may be longer or
@@ -168,6 +170,17 @@ func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x fl
 			"percentage with the sign", schemas.Quoted(text))
 	}
 	return nil
+}
+
+// checkSpelling rejects an id such as 77.0 in a column that hashes it differently from 77, unless the
+// table is known to have that spelling. sc may be nil.
+func (sc *scoringState) checkSpelling(c *schemas.Column, text string) error {
+	if sc == nil || !schemas.WrittenAsFloat(text) || slices.Contains(sc.FloatIDs, c.Name) {
+		return nil
+	}
+	return fmt.Errorf("the id %s would not match the same id without a decimal point, because the "+
+		"schema lacks foldIds; export whole numbers, or add --as-is if the training rows have this spelling",
+		schemas.Quoted(text))
 }
 
 // inputs returns the number of input columns that a file should have, and the indexes of the input

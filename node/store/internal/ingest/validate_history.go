@@ -80,6 +80,21 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 	return all, read
 }
 
+// FloatIDs returns the columns in which imports have stored hashed ids that were written like 77.0.
+func (im *Importer) FloatIDs() (columns []string) {
+	sn := im.table.Pin()
+	defer sn.Close()
+	for _, r := range sn.State().Imports {
+		for name, note := range r.Notes {
+			if note.FloatIDs || note.MixedIDs {
+				columns = append(columns, name)
+			}
+		}
+	}
+	slices.Sort(columns)
+	return slices.Compact(columns)
+}
+
 // numberColumns maps the names of a schema's numeric columns to their offsets in a row. It omits a
 // quantity column and the columns of an event log, whose scale is not validated.
 func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {

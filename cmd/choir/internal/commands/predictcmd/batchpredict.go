@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,6 +30,7 @@ import (
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
+	"choir.example/model/task"
 )
 
 // isRowsFile reports whether a command-line argument names a data file, as opposed to a KEY=VALUE
@@ -95,7 +97,8 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	}
 	defer file.Close()
 	out := &predictionWriter{w: cli.Data(t.Out), scorer: s, asJSON: c.JSON(), buffering: size > 0,
-		sampler: skew.NewSampler(s.Schema), lacksHistory: c.isModelFile(), asIs: c.AsIs}
+		sampler: skew.NewSampler(s.Schema), lacksHistory: c.isModelFile(), asIs: c.AsIs,
+		refused: map[string]int{}}
 	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(both, func() { file.Close() }) // interrupts a blocked read from a pipe
@@ -112,10 +115,16 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	if err != nil {
 		return out.writeAbortRow(interruptedError(ctx, err))
 	}
+	for _, reason := range slices.Sorted(maps.Keys(out.refused)) {
+		fmt.Fprintf(t.Err, "no prediction: %s: %s\n", rowCount(out.refused[reason]), reason)
+	}
 	in.warn(skipped)
 	out.warn(t)
 	out.noteSkew(t, in.name)
 	printLogCounts(t.Err, s.finishLog(ctx), s.Identifiers)
+	for _, rows := range out.refused {
+		in.badRows += rows
+	}
 	return c.printSummary(t, in, s)
 }
 
@@ -265,6 +274,7 @@ type predictionWriter struct {
 	unknownOwners  int
 	truncatedTexts int            // texts that an encoder truncated
 	notes          []string       // warnings of all batches
+	refused        map[string]int // the number of rows that nodes refused, by reason
 	skewed         []skew.Finding // findings that did not stop the file
 	lacksHistory   bool           // true while a model file has received none of its history features
 }
@@ -312,7 +322,7 @@ func (o *predictionWriter) write(ctx context.Context, batches []batch) error {
 			s := o.scorer.Schema
 			o.format = predictionfile.New(b.layout, o.asJSON, s.LabelColumn().Categories, []string{s.Label})
 		}
-		o.pending = o.format.Append(o.pending, b.layout, b.rows, a.Outputs)
+		o.pending = o.format.Append(o.pending, b.layout, b.rows, o.withoutRefused(b, a))
 		o.last, o.predictions = batch{layout: b.layout}, a
 		o.pendingRows, o.unknownOwners = o.pendingRows+len(b.rows), o.unknownOwners+a.Strangers
 		o.truncatedTexts += a.Cut
@@ -330,6 +340,36 @@ func (o *predictionWriter) write(ctx context.Context, batches []batch) error {
 		}
 	}
 	return nil
+}
+
+// withoutRefused gives the rows that the node has refused their errors, and returns the outputs of
+// the others.
+func (o *predictionWriter) withoutRefused(b batch, a scoring.Predictions) []task.Tensor {
+	if len(a.Refused) == 0 {
+		return a.Outputs
+	}
+	var kept []task.Tensor
+	for _, output := range a.Outputs {
+		kept = append(kept, task.Tensor{Name: output.Name, Width: output.Width})
+	}
+	left, scored := slices.Clone(a.Outputs), 0
+	for i := range b.rows {
+		if b.rows[i].Error != "" {
+			continue
+		}
+		reason := a.Refused[scored]
+		scored++
+		into := kept
+		if reason != "" {
+			b.rows[i].Error = reason
+			o.refused[reason]++
+			into = make([]task.Tensor, len(kept))
+		}
+		for k := range left {
+			moveRow(&into[k], &left[k])
+		}
+	}
+	return kept
 }
 
 var dateInNote = regexp.MustCompile(`\d{4}-\d\d-\d\d( \d\d:\d\d)?`)

@@ -75,7 +75,18 @@ func (c *Command) forecast(ctx context.Context, t *cli.Terminal) error {
 		}
 		all = append(all, f)
 	}
-	return writeForecasts(cli.Data(t.Out), all, c.JSON())
+	if err := writeForecasts(cli.Data(t.Out), all, c.JSON()); err != nil {
+		return err
+	}
+	refused := 0
+	for _, f := range all {
+		refused += len(f.Refused)
+	}
+	if refused > c.SkipBad {
+		return usererr.WithHint(fmt.Errorf("%d series got no forecast", refused),
+			"their rows stay in the output, without values; add --skip-bad N to allow up to N such series")
+	}
+	return nil
 }
 
 // forecastRequest asks one node for its forecast.
@@ -135,6 +146,14 @@ func (r *forecastRequest) send(ctx context.Context) (nodeForecast, error) {
 	for _, text := range f.Warnings {
 		r.warn(text)
 	}
+	for _, series := range f.Refused[:min(len(f.Refused), maxBadRowsShown)] {
+		var ids []string
+		for _, column := range schemas.EntityColumns(f.schema, f.schema.History.By[0]) {
+			ids = append(ids, column+" "+schemas.Quoted(series.ID[column]))
+		}
+		fmt.Fprintf(r.t.Err, "no forecast: %s%s: %s\n", r.prefix(), cmp.Or(strings.Join(ids, ", "), "the total"),
+			series.Error)
+	}
 	fmt.Fprintf(r.t.Err, "%sforecast %d series from %s to %s with %s\n", r.prefix(), len(f.Series),
 		f.Steps[0], f.Steps[len(f.Steps)-1], r.served.source)
 	return f, nil
@@ -178,6 +197,9 @@ func writeForecasts(w io.Writer, all []nodeForecast, asJSON bool) error {
 	out := bufio.NewWriter(w)
 	write := rowWriter(out, header, asJSON)
 	for _, f := range all {
+		for _, refused := range f.Refused {
+			f.Series = append(f.Series, scoring.Series{ID: refused.ID})
+		}
 		for _, series := range f.Series {
 			var start []any
 			if f.node != "" {
@@ -198,7 +220,7 @@ func writeForecasts(w io.Writer, all []nodeForecast, asJSON bool) error {
 	return nil
 }
 
-// numberAt returns nil for a model without intervals.
+// numberAt returns nil for a refused series, and for a model without intervals.
 func numberAt(values []float32, i int) any {
 	if i >= len(values) {
 		return nil

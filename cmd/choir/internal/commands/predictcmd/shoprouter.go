@@ -40,6 +40,7 @@ type route struct {
 	err     error // why the route cannot be used
 
 	rows     int    // number of rows that it scores
+	refused  int    // number of those rows that the node gave no prediction
 	diverted int    // number of rows that the fallback scores instead
 	example  string // the first of those rows, and the reason
 }
@@ -123,13 +124,17 @@ func (r *shopRouter) score(ctx context.Context, b batch) (all scoring.Prediction
 		all.Outputs = append(all.Outputs, task.Tensor{Name: output.Name, Width: output.Width})
 	}
 	outputs := map[*route][]task.Tensor{}
-	for _, to := range b.routes {
+	refused := map[*route]map[int]string{}
+	moved := map[*route]int{}
+	all.Refused = map[int]string{}
+	for row, to := range b.routes {
 		if outputs[to] == nil {
 			part, err := to.scorer.score(ctx, b.partFor(to))
 			if err != nil {
 				return all, fmt.Errorf("node %s: %w", to.node, err)
 			}
 			outputs[to] = part.Outputs
+			refused[to] = part.Refused
 			for _, note := range part.Notes {
 				all.Notes = append(all.Notes, "node "+to.node+": "+note)
 			}
@@ -139,6 +144,11 @@ func (r *shopRouter) score(ctx context.Context, b batch) (all scoring.Prediction
 		for i := range all.Outputs {
 			moveRow(&all.Outputs[i], &outputs[to][i])
 		}
+		if reason := refused[to][moved[to]]; reason != "" {
+			all.Refused[row] = "node " + to.node + ": " + reason
+			to.refused++
+		}
+		moved[to]++
 	}
 	return all, nil
 }
@@ -187,10 +197,10 @@ func (r *shopRouter) printSummary(w io.Writer) {
 	nodes := map[string][]string{}
 	for _, to := range r.used() {
 		source := to.scorer.source
-		if rows[source] == 0 {
+		if nodes[source] == nil {
 			sources = append(sources, source)
 		}
-		rows[source] += to.rows
+		rows[source] += to.rows - to.refused
 		if !slices.Contains(nodes[source], to.node) {
 			nodes[source] = append(nodes[source], to.node)
 		}

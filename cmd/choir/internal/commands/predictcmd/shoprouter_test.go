@@ -44,3 +44,21 @@ func TestANodeWithOtherInputsOrOutputsGetsNoRows(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedRowsKeepTheirPlaceAmongShops(t *testing.T) {
+	shop := func(name string, refused map[int]string) *route {
+		score := func(_ context.Context, b batch) (scoring.Predictions, error) {
+			value := task.Tensor{Name: "value", Numbers: make([]float64, len(b.values))}
+			return scoring.Predictions{Outputs: []task.Tensor{value}, Refused: refused}, nil
+		}
+		return &route{node: name, scorer: &scorer{score: score}}
+	}
+	north := shop("north", nil)
+	south := shop("south", map[int]string{1: "too high"})
+	r := &shopRouter{outputs: []task.Tensor{{Name: "value"}}}
+	a, err := r.score(t.Context(),
+		batch{routes: []*route{south, north, north, south}, values: make([]schemas.Row, 4)})
+	if len(a.Refused) != 1 || a.Refused[3] != "node south: too high" || err != nil {
+		t.Errorf("refused %v, %v; want only the last row", a.Refused, err)
+	}
+}
