@@ -43,6 +43,8 @@
 //     (internal/predict/personal).
 //   - A canary is held back if [ProportionHigher] finds a difference of 2 standard errors. At least
 //     5 events are required (coordinator/internal/canary).
+//   - The release gate holds a model that trails the served one by 2.5 standard errors, or its baseline
+//     by 3 (internal/eval/releasegate).
 //   - A recurring job uses [Moments.Exceeds] to decide whether to release a model
 //     (internal/coordinator/state). The required margin is normally 0. A trial needs 1.5, -0.5 or -1
 //     standard errors, depending on its kind (internal/eval/review).

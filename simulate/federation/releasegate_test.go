@@ -148,6 +148,7 @@ func TestTheGateAnnouncesAndHoldsAnIncomparableModel(t *testing.T) {
 		private := func(d *job.Description) {
 			d.Rounds = 2
 			d.Privacy.Epsilon = 4
+			d.Privacy.Protect = "example"
 		}
 		s.train("plain", channels(8))
 		// A private job does not compete with a plain release, but it does with a private one.

@@ -19,6 +19,8 @@ import (
 // Source holds the flags that describe the data for a model file: its schema, validation rows and
 // format options. All flags are optional.
 type Source struct {
+	Serves bool // the model is to be served, so one that only guesses is refused
+
 	Schema     string // schema file, for an imported model without an embedded schema
 	Validation string // file of public validation rows
 	ParityFlags
@@ -62,8 +64,8 @@ func (s Source) LoadWithoutRows(t *cli.Terminal, path string) (*model.Model, err
 	return m, s.checkUntested(t, untested)
 }
 
-// check verifies that an imported model predicts the same as the original model. It also warns if
-// the model is no better than guessing.
+// check verifies that an imported model predicts the same as the original model. It also checks
+// that the model is better than guessing.
 func (s Source) check(
 	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
 ) (err error) {
@@ -79,7 +81,7 @@ func (s Source) check(
 	if err := s.checkParity(t, m, rows); err != nil {
 		return err
 	}
-	return warnOfChance(t.Err, m, rows.rows)
+	return s.checkChance(t.Err, m, rows.rows)
 }
 
 // loadWithSchemaFile imports a model using the schema from --schema.

@@ -3,6 +3,7 @@ package modelfile
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -77,18 +78,21 @@ func (s Source) namesClasses(classes []string) bool {
 	return err == nil && slices.Contains(m.Header, classes[len(classes)-1])
 }
 
-// warnOfChance warns if a model is not clearly better than a chance baseline on the rows.
-func warnOfChance(w io.Writer, m *model.Model, rows []schemas.Row) error {
+// checkChance reports a model that is not clearly better than a chance baseline on the rows. It
+// refuses one that is to be served, unless --as-is is given.
+func (s Source) checkChance(w io.Writer, m *model.Model, rows []schemas.Row) error {
 	c, err := parity.CheckChance(m, rows)
 	if c == nil {
 		return err
 	}
-	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: %s is %s, "+
-		"and the baseline is %s\n", c.Rows, c.Metric, format.Metric(c.Value),
-		format.Metric(c.Guessing))
-	fmt.Fprintln(w, "hint: an imported model receives unnormalised values (pixels range from 0 to "+
-		"255), so the model file must include any normalisation. Also check the order of columns, "+
-		"categories and classes")
+	finding := fmt.Sprintf("the model is no better than chance on %d validation rows: %s is %s, and "+
+		"the baseline is %s", c.Rows, c.Metric, format.Metric(c.Value), format.Metric(c.Guessing))
+	const hint = "an imported model receives unnormalised values (pixels range from 0 to 255), so the " +
+		"model file must include any normalisation. Also check the order of columns, categories and classes"
+	if s.Serves && !s.AsIs {
+		return usererr.WithHint(errors.New(finding), hint+". If all are right, add --as-is")
+	}
+	fmt.Fprintf(w, "warning: %s\nhint: %s\n", finding, hint)
 	return nil
 }
 

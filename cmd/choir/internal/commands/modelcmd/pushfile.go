@@ -14,7 +14,7 @@ import (
 )
 
 func (c *pushCommand) source() modelfile.Source {
-	return modelfile.Source{Schema: c.Schema, Validation: c.Validation,
+	return modelfile.Source{Serves: true, Schema: c.Schema, Validation: c.Validation,
 		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}
 }
 
