@@ -40,3 +40,20 @@ func (h *history) checkForced(old *Released) error {
 	}
 	return nil
 }
+
+// HeldSinceApproval returns the releases of a job that were held after its last approval.
+func HeldSinceApproval(records []Record, job string) (held []*Released) {
+	for _, record := range records {
+		switch r := record.(type) {
+		case *Released:
+			if r.Job == job && r.isHeld() {
+				held = append(held, r)
+			}
+		case *Decision:
+			if r.Job == job && r.Action == DecideApprove {
+				held = nil
+			}
+		}
+	}
+	return held
+}

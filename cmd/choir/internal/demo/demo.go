@@ -248,8 +248,8 @@ func (d *demo) train(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.State != "finished" {
-		return fmt.Errorf("job %s %s: %s", s.Name, s.State, reasonpb.Of(s))
+	if s.State != "finished" || s.Held > 0 {
+		return fmt.Errorf("job %s %s: %s", s.Name, s.State, reasonpb.Of(s).Cause())
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

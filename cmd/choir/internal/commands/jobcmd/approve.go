@@ -64,6 +64,10 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	terms.Decide(d)
 	fmt.Fprintf(t.Err, "terms of job %s, from the verified audit log:\n%s", c.Name, terms)
+	for _, r := range audit.HeldSinceApproval(log.Records, c.Name) {
+		fmt.Fprintf(t.Err, "the approval also lets an operator publish the held release %d of %s\n",
+			r.Version, r.Model)
+	}
 	if terms.Update != nil {
 		status, err := o.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 		if err != nil {

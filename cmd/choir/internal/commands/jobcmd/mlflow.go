@@ -61,7 +61,7 @@ func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 		t.reportVariants(s, variants)
 	}
 	switch {
-	case s.State == state.JobFinished && (len(variants) == 0 || view.AnyPublished(variants)):
+	case s.State == state.JobFinished && s.Held == 0 && (len(variants) == 0 || view.AnyPublished(variants)):
 		t.status = mlflow.Finished
 	case s.State == state.JobFinished, s.State == state.JobFailed:
 		t.status = mlflow.Failed

@@ -170,7 +170,7 @@ func (j *folderJob) follow(ctx context.Context, f *client.Federation) (string, e
 				lastEmbeddingNote = since
 				j.printf("job %s %s", name, format.OneLine(reasonpb.Of(s).String()))
 			}
-		case s.State == state.JobPaused || s.State == state.JobStopped,
+		case s.State == state.JobPaused || s.State == state.JobStopped || s.Held > 0,
 			s.Release == 0 && int(minCohort) > len(j.runningShops())-leftOut(s) && s.Reason != "" && !failed,
 			!hasOpenRound(s) && time.Since(since) > stallTimeout:
 			return describeJob(s), nil

@@ -33,7 +33,8 @@ type Activity struct {
 	Status *choirv1.JobStatus `json:"-"` // the job's final status
 }
 
-// Submit submits the job and waits until it is idle.
+// Submit submits the job and waits until it is idle. If the first model is held, Submit releases it
+// anyway, so that the replay can show how it and its successors compare with the baseline.
 func (f *Fleet) Submit(ctx context.Context) (Activity, error) {
 	err := f.Retry(ctx, func(ctx context.Context) error {
 		for _, file := range f.encoders {
@@ -47,7 +48,19 @@ func (f *Fleet) Submit(ctx context.Context) (Activity, error) {
 	if err != nil {
 		return Activity{}, fmt.Errorf("submit the job: %w", err)
 	}
-	return f.Wait(ctx)
+	first, err := f.Wait(ctx)
+	if err != nil || first.Status.Held == 0 {
+		return first, err
+	}
+	_, err = f.Rollouts().RollBack(ctx,
+		&choirv1.RollBackRequest{Model: f.job.Spec.Model, Version: first.Status.Held, Held: true})
+	if err != nil {
+		return first, fmt.Errorf("release the held first model: %w", err)
+	}
+	released, err := f.Wait(ctx)
+	first.Release = released.Release
+	first.Status = released.Status
+	return first, err
 }
 
 // NextDay advances the clock by one day and waits until the job is idle again.
