@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"choir.example/internal/data/holdout"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -12,4 +13,14 @@ func (c *Coordinator) backtestOf(req *choirv1.SubmitJobRequest) *choirv1.Backtes
 		return nil
 	}
 	return req.Backtest
+}
+
+// canBacktest reports whether a job could make its own backtest, and has none from choir try. spec has
+// its full schema.
+func (c *Coordinator) canBacktest(cmd *choirv1.SubmitJob, spec *choirv1.JobSpec) bool {
+	if cmd.Backtest != nil || !c.replica.State().MayBacktest(spec) {
+		return false
+	}
+	schema, err := jobspec.Schema(spec)
+	return err == nil && holdout.IsDated(schema)
 }

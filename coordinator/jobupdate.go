@@ -57,6 +57,7 @@ func (c *Coordinator) update(
 	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
 	}
+	cmd.Backtests = j.IsBacktesting() && c.canBacktest(cmd, req.Spec)
 	if err := c.completeSubmission(ctx, doing, cmd, req.Spec); err != nil {
 		return nil, err
 	}

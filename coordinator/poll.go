@@ -291,6 +291,11 @@ func (c nodesService) task(
 			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}
+		if t.Backtest && rounds.CannotHoldOut(speaks) { // it was invited before its version was known
+			c.presence.Declines.Note(s, node,
+				[]*choirv1.Decline{{Key: t.Key, Reason: "the node is too old for a backtest"}})
+			continue
+		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key)
 		t.Protocol, t.Grouped = min(speaks, r.Protocol), rounds.IsGrouped(r)
 		if r.Masks != nil && !device.IsName(node) {

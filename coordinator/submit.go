@@ -69,6 +69,7 @@ func (c *Coordinator) submit(
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
+	cmd.Backtests = req.WantsBacktest && c.canBacktest(cmd, req.Spec)
 	cmd.Renews = renewsByDefault(req.Spec)
 	if err := c.completeSubmission(ctx, "submit job", cmd, req.Spec); err != nil {
 		return nil, err

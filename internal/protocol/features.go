@@ -235,6 +235,8 @@ const (
 	JobKeys Feature = V7
 	// SurplusFromFloor stops keep_releases from keeping releases for nodes below the floor.
 	SurplusFromFloor Feature = V7
+	// OwnBacktests lets a job's first run start with a backtest on each node's newest rows.
+	OwnBacktests Feature = V7
 	// TimeColumns adds the column keys counter and timeOfDay.
 	TimeColumns Feature = V7
 	// CancelledLines lets a schema with totals have cancelled columns, and those have noneOf.

@@ -55,7 +55,8 @@ func IsAct(before, record Record) bool {
 		if d, ok := before.(*Decision); ok && d.Action == DecideHalt && d.Job == r.Job {
 			return r.Action != "stop"
 		}
-		return !slices.Contains([]string{"early", "rest", "again", "onward", ActionFail, ActionRetry}, r.Action)
+		return !slices.Contains([]string{"early", "rest", "again", "onward", ActionFail, ActionRetry,
+			ActionBacktested}, r.Action)
 	}
 	return false
 }

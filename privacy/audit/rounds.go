@@ -60,6 +60,7 @@ type jobHistory struct {
 	// run starts. It becomes false when that record appears or the run's first round opens.
 	unplanned     bool
 	hasStatistics bool // whether a statistics round has closed
+	backtesting   bool // true until the job's backtest ends; see Scope.Backtest
 	trials        int  // number of trials since the last ordinary run
 
 	steps   []int32 // steps holds the quantisation step sizes from the job's latest RoundSteps record.
@@ -519,6 +520,8 @@ func (h *history) release(r *Released) error {
 		return fmt.Errorf("job %s created a release while it was paused or stopping", r.Job)
 	case j.halted:
 		return fmt.Errorf("job %s created a release after an officer halted it", r.Job)
+	case j.backtesting:
+		return fmt.Errorf("job %s created a release during its backtest", r.Job)
 	case j.released > 0 && j.released == j.trained:
 		return fmt.Errorf("job %s created two releases without training in between", r.Job)
 	case r.Version != h.nextRelease(r.Model):
@@ -585,6 +588,8 @@ func (h *history) control(r *JobControlled) error {
 		allowed = allowed && j.fail()
 	case ActionRetry:
 		allowed = allowed && j.retry()
+	case ActionBacktested:
+		allowed = j.endBacktest(r.Rounds)
 	case "pause":
 		allowed = allowed && j.ended == "" && !j.paused && !j.stopping
 		j.paused = true

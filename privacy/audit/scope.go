@@ -33,6 +33,9 @@ type Scope struct {
 	// Shareable lists the columns for which nodes may propose new values; see SchemaExtended.
 	Shareable []string
 	Devices   bool // whether the job's nodes are devices
+	// Backtest is true if the job first trains without each node's newest rows, and evaluates that
+	// model on them. The backtest has as many rounds as the training that follows it.
+	Backtest bool
 }
 
 // Encoder identifies the pretrained model that converts the text in a column into vectors.
@@ -67,7 +70,7 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("the optional scope is empty; the field must be non-empty or omitted")
 	}
-	lists := len(s.Encoders)+len(s.Shareable) > 0 || s.Devices
+	lists := len(s.Encoders)+len(s.Shareable) > 0 || s.Devices || s.Backtest
 	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || lists) {
 		return
 	}
@@ -98,20 +101,29 @@ func (s *Scope) visit(v visitor) {
 		v.str(&e.Name)
 		v.str(&e.Digest)
 	})
-	if !v.more(len(s.Shareable) > 0 || s.Devices) {
+	if !v.more(len(s.Shareable) > 0 || s.Devices || s.Backtest) {
 		if len(s.Encoders) == 0 {
 			v.fail("the optional list of encoders is empty; the field must be non-empty or omitted")
 		}
 		return
 	}
 	list(v, &s.Shareable, v.str)
-	if v.more(s.Devices) {
-		v.bool(&s.Devices)
+	if !v.more(s.Devices || s.Backtest) {
+		if len(s.Shareable) == 0 {
+			v.fail("the optional list of shareable columns is empty; the field must be non-empty or omitted")
+		}
+		return
+	}
+	v.bool(&s.Devices)
+	if !v.more(s.Backtest) {
 		if !s.Devices {
 			v.fail("the optional flag for devices is false; the field must be true or omitted")
 		}
-	} else if len(s.Shareable) == 0 {
-		v.fail("the optional list of shareable columns is empty; the field must be non-empty or omitted")
+		return
+	}
+	v.bool(&s.Backtest)
+	if !s.Backtest {
+		v.fail("the optional flag for a backtest is false; the field must be true or omitted")
 	}
 }
 

@@ -251,7 +251,8 @@ func (h *history) setTerms(r *JobTerms) error {
 		return fmt.Errorf("terms of job %s: %w", r.Job, err)
 	}
 	j.terms, j.submitted = r, r.Rounds
-	return nil
+	j.backtesting = r.Scope.Backtest
+	return r.checkBacktest()
 }
 
 // checkRoundAllowed checks a round against the job's terms, the officers' decisions and the ledger.

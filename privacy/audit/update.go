@@ -155,7 +155,8 @@ func (h *history) update(r *JobUpdated) error {
 	if j == nil || j.terms == nil {
 		return fmt.Errorf("%v: job %q does not exist or has no terms", r.Kind(), r.Terms.Job)
 	}
-	if err := cmp.Or(j.terms.CheckUpdate(&r.Terms), r.Terms.checkPrices()); err != nil {
+	if err := cmp.Or(j.terms.CheckUpdate(&r.Terms), r.Terms.checkPrices(),
+		r.Terms.checkBacktest()); err != nil {
 		return fmt.Errorf("update of job %s: %w", r.Terms.Job, err)
 	}
 	if j.update != nil && j.update.binds {
@@ -217,6 +218,9 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 		return fmt.Errorf("the record for the update of job %s incorrectly states whether the existing "+
 			"approval covers the update",
 			r.Job)
+	}
+	if j.backtesting && !u.terms.Scope.Backtest {
+		return fmt.Errorf("job %s goes on with its backtest, but its new terms have none", r.Job)
 	}
 	j.terms, j.spec, j.approved = u.terms, r.Spec, j.approved && !u.exceedsApproval
 	j.waiting, j.strategy, j.steps = true, [32]byte{}, nil

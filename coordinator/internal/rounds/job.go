@@ -54,6 +54,8 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			if spent := (*budgetError)(nil); errors.As(err, &spent) {
 				err = rs.endExhausted(ctx, term, job, spent.reason)
 			}
+		case j.IsBacktesting():
+			err = rs.endBacktest(ctx, term, j)
 		case jobspec.Publishes(spec):
 			err = rs.publish(ctx, term, job, "")
 		case j.IsQuery():

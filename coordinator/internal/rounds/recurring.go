@@ -133,6 +133,9 @@ func (rs *Rounds) DescribeRun(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
 	out.Plan = j.Plan.Message()
+	if j.IsBacktesting() {
+		out.Notes = append(out.Notes, backtestNote)
+	}
 	if j.Routine.At != "" && !j.Ended() {
 		note := "runs start at " + j.Routine.At
 		if j.Wakes > rs.Config.Now().UnixMilli()+int64(j.MustSpec().EveryMs)+time.Hour.Milliseconds() {

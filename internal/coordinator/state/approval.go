@@ -66,7 +66,8 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
 		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds, Renews: c.Renews,
-		Encoders: encoderTerms(spec), Shareable: reads.Shareable, Devices: d.Devices}
+		Encoders: encoderTerms(spec), Shareable: reads.Shareable, Devices: d.Devices,
+		Backtest: c.Backtests}
 	if d.Query {
 		s.Model, s.Question = "", reads.Question
 	}

@@ -49,6 +49,9 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	if c.Action == audit.ActionRoutine && c.Routine != nil {
 		return t.setRoutine(j, c)
 	}
+	if c.Action == audit.ActionBacktested && protocol.OwnBacktests.In(t.Speaks()) {
+		return t.endBacktest(j, c)
+	}
 	if c.Action == actionRetrain {
 		return t.retrain(j, c)
 	}
@@ -161,6 +164,9 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		j.Early, j.Best.Worse, j.Wakes = 0, 0, 0
 		j.Ending.Interrupted, j.Ending.Resumes = false, false
 		j.restartCurve(spec)
+		if j.IsBacktesting() {
+			j.AfterBacktest += min(rounds, 1<<32)
+		}
 		if spec.EveryMs > 0 {
 			j.Served = t.continuedBaseline(j, spec)
 		}

@@ -258,6 +258,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 // evaluating both models on those rows.
 func (j *Job) releasableModel(spec *choirv1.JobSpec, round uint64) (model Digest, ok bool) {
 	switch {
+	case j.IsBacktesting():
 	case round == j.Trained:
 		return j.Model, true
 	case round == j.Best.Round && round > 0 && jobspec.ReleasesBest(spec):

@@ -116,8 +116,12 @@ type Job struct {
 	// the job file is edited to require stronger privacy protection than the running job has.
 	PausedForProtection bool `json:",omitempty"`
 
-	// Backtest is a metric on later rows from the job file. It is for information only.
+	// Backtest is a metric on later rows, from the job file or the job's own backtest. It is for
+	// information only.
 	Backtest baseline.Backtest `json:",omitzero"`
+	// AfterBacktest is the number of training rounds that follow the job's own backtest. It is 0 once
+	// that has ended, and if the job makes none.
+	AfterBacktest uint64 `json:",omitempty"`
 	// TableSettings holds encoded tablespec.Settings. It is empty in a job from an older client.
 	TableSettings []byte `json:",omitempty"`
 	// Keys lists the keys that the job's file set. It is empty if they are unknown.

@@ -56,6 +56,8 @@ type Update struct {
 	NeedsRegrouping bool `json:",omitempty"`
 	// Backtest replaces Job.Backtest when the update takes effect.
 	Backtest baseline.Backtest `json:",omitzero"`
+	// AfterBacktest replaces Job.AfterBacktest if the job's own backtest has not ended by then.
+	AfterBacktest uint64 `json:",omitempty"`
 	// Keys replaces Job.Keys when the update takes effect.
 	Keys []string `json:",omitempty"`
 }
@@ -181,6 +183,9 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	u := UpdateOf(c)
 	if u.Keys = c.Keys; len(u.Keys) == 0 {
 		u.Keys = j.LatestKeys()
+	}
+	if u.AfterBacktest, err = t.backtestRounds(c); err != nil {
+		return err
 	}
 	next := &Job{Name: j.Name, Spec: u.Spec, parsed: parsed}
 	was, terms := t.termsOf(j.Name), next.termsFor(c)
@@ -399,6 +404,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	if err := checkTime(c.TimeMs); err != nil {
 		return err
 	}
+	t.updateBacktest(j, u)
 	was, spec := j.MustSpec(), u.MustSpec()
 	spent := j.Declared().Privacy.Protects() && (j.Wakes == 0 || j.Ending.Resumes) &&
 		j.runHasClosedRound()
@@ -418,7 +424,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	j.parsed, j.Terms, j.Renews, j.Update = parseSpec(spec), u.Terms, u.Renews, nil
-	j.Backtest, j.Shareable = u.Backtest, u.Shareable
+	j.Shareable = u.Shareable
 	j.Keys = u.Keys
 	if spec.KeepModels != was.KeepModels {
 		j.Keep = t.modelsToKeep(spec)

@@ -378,6 +378,9 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	if r.Scorecards {
 		w.String("scorecards")
 	}
+	if j.IsBacktesting() {
+		w.String("backtest")
+	}
 	return sha256.Sum256(w.Buf)
 }
 

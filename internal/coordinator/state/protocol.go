@@ -340,6 +340,11 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Backtest.average_precision":   protocol.Scorecards,
 	"choir.v1.Backtest.baseline_precision":  protocol.Scorecards,
 
+	"choir.v1.SubmitJob.backtests":     protocol.OwnBacktests,
+	"choir.v1.ControlJob.backtest":     protocol.OwnBacktests,
+	"choir.v1.Backtest.offset_removed": protocol.OwnBacktests,
+	"choir.v1.Backtest.on_nodes":       protocol.OwnBacktests,
+
 	"choir.v1.JobSpec.minimum_validation_rows": protocol.Devices,
 	"choir.v1.CloseRound.subtotal":             protocol.Devices,
 	"choir.v1.CloseRound.subtotal_rows":        protocol.Devices,

@@ -110,6 +110,9 @@ func (e Ending) overdueSince(now int64) int64 { return min(cmp.Or(e.Owed, now), 
 // `now` is the leader's time in Unix milliseconds. If it is 0, even a recurring job ends. It is 0
 // for a permanent failure, and for commands from older versions of choir, which have no timestamp.
 func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reasons.Reason) {
+	if t.skipsFailedBacktest(j) {
+		return
+	}
 	if now <= 0 || spec.EveryMs == 0 {
 		t.end(j, JobFailed, reason)
 		return

@@ -52,9 +52,9 @@ func (s *State) RunStatuses(j *Job, last uint32) (runs []*choirv1.RunStatus) {
 // plannedRounds returns the number of training rounds that the run in progress may reach.
 func (r *runRecord) plannedRounds(j *Job, spec *choirv1.JobSpec) uint64 {
 	if r.Trained == 0 && r.Number > 1 {
-		return spec.EveryRounds
+		return spec.EveryRounds + j.AfterBacktest
 	}
-	return uint64(r.Trained) + spec.Rounds - min(j.Passed(), spec.Rounds)
+	return uint64(r.Trained) + spec.Rounds - min(max(j.Passed(), j.Began), spec.Rounds) + j.AfterBacktest
 }
 
 // Status converts an evaluation to its RPC form, which includes the metrics computed from

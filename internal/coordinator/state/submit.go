@@ -57,13 +57,17 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err != nil {
 		return err
 	}
+	afterBacktest, err := t.backtestRounds(c)
+	if err != nil {
+		return err
+	}
 	t.Jobs = maps.Clone(t.Jobs)
 	t.Jobs[c.Spec.Name] = &Job{
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 		PrivateOnly: protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(c.Spec), parsed: parsed,
 		Backtest: baseline.BacktestOf(c.Backtest), TableSettings: c.TableSettings, Routine: routine,
-		Keys: c.Keys,
+		Keys: c.Keys, AfterBacktest: afterBacktest,
 	}
 	t.indexJob(t.Jobs[c.Spec.Name], scopeOf(c, d))
 	if d.Query {

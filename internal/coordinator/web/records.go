@@ -283,7 +283,8 @@ func title(name string) string {
 var jobActions = map[string]string{
 	"again": "a new run started", "onward": "a new run continued from the last run's model",
 	"rest": "the run ended", "early": "training stopped early", "delete": "deleted",
-	audit.ActionFail: "the run failed", audit.ActionRetry: "the failed run resumed",
+	audit.ActionBacktested: "the backtest ended",
+	audit.ActionFail:       "the run failed", audit.ActionRetry: "the failed run resumed",
 	audit.ActionRegroup: "fixed sets regrouped",
 	audit.ActionRoutine: "time of day or number of kept releases changed",
 	state.ActionPause:   "paused", state.ActionResume: "resumed", state.ActionStop: "stopped",

@@ -10,12 +10,14 @@ type Backtest struct {
 
 	Verdict                             string `json:",omitempty"`
 	AveragePrecision, BaselinePrecision int64  `json:",omitempty"`
+	OffsetRemoved, OnNodes              bool   `json:",omitempty"`
 }
 
 // BacktestOf converts a message, which may be nil.
 func BacktestOf(m *choirv1.Backtest) Backtest {
 	return Backtest{m.GetMetric(), m.GetValue(), m.GetBaseline(), m.GetRows(), m.GetFrom(),
-		m.GetVerdict(), m.GetAveragePrecision(), m.GetBaselinePrecision()}
+		m.GetVerdict(), m.GetAveragePrecision(), m.GetBaselinePrecision(), m.GetOffsetRemoved(),
+		m.GetOnNodes()}
 }
 
 // Legacy returns the backtest without the fields that need protocol.Scorecards.
@@ -31,5 +33,5 @@ func (b Backtest) Message() *choirv1.Backtest {
 	}
 	return &choirv1.Backtest{Metric: b.Metric, Value: b.Value, Baseline: b.Baseline, Rows: b.Rows,
 		From: b.From, Verdict: b.Verdict, AveragePrecision: b.AveragePrecision,
-		BaselinePrecision: b.BaselinePrecision}
+		BaselinePrecision: b.BaselinePrecision, OffsetRemoved: b.OffsetRemoved, OnNodes: b.OnNodes}
 }

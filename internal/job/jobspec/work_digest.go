@@ -60,6 +60,9 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	if t.GetScorecards() {
 		w.String("scorecards")
 	}
+	if t.GetBacktest() {
+		w.String("backtest")
+	}
 	return sha256.Sum256(w.Buf)
 }
 

@@ -127,7 +127,8 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	return h
 }
 
-// backtestResult converts the result of choir try. log is nil except for a basket recommender.
+// backtestResult converts the result of choir try or of a job's own backtest.
+// log is nil except for a basket recommender.
 func backtestResult(t *choirv1.Backtest, log *scorecard.Log) Headline {
 	rows := format.Count(t.Rows, "later row")
 	if log != nil {
@@ -136,9 +137,13 @@ func backtestResult(t *choirv1.Backtest, log *scorecard.Log) Headline {
 	if t.From != "" {
 		rows += " from " + t.From
 	}
-	rows += " (choir try)"
+	if t.OnNodes {
+		rows += " (the job's backtest)"
+	} else {
+		rows += " (choir try)"
+	}
 	h := cardResult(&choirv1.Scorecard{Metric: t.Metric, Model: t.Value, Baseline: t.Baseline,
-		Verdict: t.Verdict, AveragePrecision: t.AveragePrecision,
+		Verdict: t.Verdict, AveragePrecision: t.AveragePrecision, OffsetRemoved: t.OffsetRemoved,
 		BaselinePrecision: t.BaselinePrecision}, "the best prediction without a model", rows)
 	h.Source, h.where = "backtest", "on "+rows
 	if log != nil && h.fix != "" {

@@ -204,6 +204,9 @@ func (t *Terms) rounds() string {
 	if t.Added > 0 {
 		text += fmt.Sprintf(", including %d added by operators", t.Added)
 	}
+	if t.Backtest {
+		text += ", and as many before them for a backtest on each node's newest rows"
+	}
 	if t.EveryRounds > 0 {
 		text += ", plus more in each recurring run"
 	}

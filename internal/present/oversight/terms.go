@@ -45,6 +45,8 @@ type Terms struct {
 	Added        uint64 `json:"added_rounds"`
 	EverySeconds uint64 `json:"every_seconds,omitempty"`
 	EveryRounds  uint64 `json:"every_rounds,omitempty"`
+	// Backtest is true if as many rounds run first without each node's newest rows.
+	Backtest bool `json:"backtest,omitempty"`
 
 	Epsilon float64 `json:"epsilon,omitempty"` // absent without differential privacy
 	// EpsilonAlone is the weaker privacy guarantee that a node's own noise provides. It is set only
@@ -165,6 +167,7 @@ func (t *Terms) setFromRecord(r *audit.JobTerms) {
 	t.Rounds, t.EverySeconds, t.EveryRounds = r.Rounds, s.EveryMS/1000, s.EveryRounds
 	t.HideAmong, t.Colluders, t.Renews = r.Masks.HideAmong, r.Masks.Colluders, s.Renews
 	t.Shareable, t.Devices = s.Shareable, s.Devices
+	t.Backtest = s.Backtest
 	p, err := r.Mechanism()
 	if err != nil || !p.Protects() {
 		return

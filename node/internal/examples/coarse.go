@@ -41,7 +41,7 @@ func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 // inCells rounds the selection s, which consists of the newest rows, to whole cells and returns the
 // new selection. A cell is a fixed-size group of rows (see Reader.Coarse).
 func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
-	f := filter{part: s.part, from: earliest, until: noDeadline}
+	f := filter{part: s.part, from: earliest, to: s.to, until: noDeadline}
 	all, err := s.count(f)
 	if err != nil {
 		return nil, err

@@ -146,7 +146,7 @@ func (r *Reader) reserve(stay, passing int64) {
 func (r *Reader) cacheFor(stats *schemas.Statistics) *tableCache {
 	key := string(r.digest[:]) + string(stats.Encode()) +
 		fmt.Sprint(r.limits, r.minRows, r.train, r.eval, r.arrived, r.second.digest, r.excludeTrained,
-			r.coarse, r.seen)
+			r.coarse, r.seen, r.backtest)
 	k, revision := r.cache, r.snapshot.Revision()
 	if key == k.key && revision == k.revision {
 		return k

@@ -50,6 +50,7 @@ type Reader struct {
 	minRows map[store.Part]int // minimum number of rows per split; see SetMinRows
 
 	train, eval review.Window
+	backtest    BacktestStage // see HoldOut
 	// Reader.Ages counts a row as new if it arrived after this Unix time, in milliseconds.
 	since int64
 	// Validation rows that arrived before this Unix time, in seconds, are skipped.
@@ -132,7 +133,7 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 		gathers: schema.Gathers(), maxBytes: r.maxBytes, cache: &tableCache{},
 		minRows: maps.Clone(r.minRows), train: r.train, eval: r.eval, excludeTrained: r.excludeTrained,
 		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order, seen: r.seen,
-		table: r.table, encoded: encodedColumns(schema), watched: r.watched}
+		table: r.table, encoded: encodedColumns(schema), watched: r.watched, backtest: r.backtest}
 	own := r.snapshot.Schema()
 	if own == nil {
 		return nil, &ReadError{store.ErrNoSchema}

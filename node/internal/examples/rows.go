@@ -46,6 +46,8 @@ type filter struct {
 	// and the validation split. An empty value selects the rows that a private job trains on.
 	part  store.Part
 	from  stamp // rows before this point in time order are skipped
+	to    stamp // rows from this point on are skipped, unless it is zero
+	dated bool  // if true, rows without a date of their own are skipped
 	first int64 // rows that arrived before this time are skipped
 	until int64 // rows that arrived after this time are skipped
 	raw   bool  // if true, the job's schema is not used to convert or filter rows
@@ -61,8 +63,11 @@ const (
 )
 
 func (f filter) isRestricted() bool {
-	return f.from != earliest || f.first > 0 || f.until != noDeadline
+	return f.from != earliest || f.first > 0 || f.until != noDeadline || f.needsEveryRow()
 }
+
+// needsEveryRow reports whether the filter has a condition that count does not test on whole blocks.
+func (f filter) needsEveryRow() bool { return f.to != stamp{} || f.dated }
 
 // precedes reports whether a row arrived before the start of the filter's range.
 func (f filter) precedes(arrived int64, place uint64) bool {
@@ -92,6 +97,7 @@ type selectionKey struct {
 	coarse           bool
 	seen             seenRange
 	periodsBack      int
+	backtest         BacktestStage
 }
 
 // maxSelections is the maximum number of cached selections per table. A round needs up to six.
@@ -101,24 +107,45 @@ const maxSelections = 16
 // only the newest.
 func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, error) {
 	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows,
-		r.excludeTrained, r.coarse, r.seen, r.periodsBack(part)}
+		r.excludeTrained, r.coarse, r.seen, r.periodsBack(part), r.backtest}
 	if part == store.Validation {
 		c.first = r.arrived
 	}
 	if known := r.order.selections[c]; known != nil {
 		return &rows{Reader: r, selection: *known}, nil
 	}
-	from, err := r.startOf(w)
-	if err == nil {
-		from, err = r.coverPeriods(part, from)
-	}
-	if err == nil && part == store.Validation {
+	var s *rows
+	var err error
+	if part == store.Validation {
 		maxRows, err = r.listedLimit(maxRows)
+	}
+	switch {
+	case err != nil:
+	case r.backtest != 0 && part != trainAndValidation:
+		s, err = r.backtestRows(part, c.minRows, maxRows)
+	default:
+		s, err = r.windowRows(c, maxRows)
 	}
 	if err != nil {
 		return nil, err
 	}
-	f := filter{part: part, from: from, first: c.first, until: noDeadline}
+	if len(r.order.selections) >= maxSelections {
+		clear(r.order.selections)
+	}
+	r.order.selections[c] = new(s.selection)
+	return s, nil
+}
+
+// windowRows is rowsOf outside a backtest.
+func (r *Reader) windowRows(c selectionKey, maxRows int) (*rows, error) {
+	from, err := r.startOf(c.window)
+	if err == nil {
+		from, err = r.coverPeriods(c.part, from)
+	}
+	if err != nil {
+		return nil, err
+	}
+	f := filter{part: c.part, from: from, first: c.first, until: noDeadline}
 	s, err := r.count(f)
 	switch {
 	case err != nil:
@@ -133,14 +160,7 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 			s, err = r.count(f)
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	if len(r.order.selections) >= maxSelections {
-		clear(r.order.selections)
-	}
-	r.order.selections[c] = new(s.selection)
-	return s, nil
+	return s, err
 }
 
 // listedLimit returns the part of a limit on validation rows that is for rows with a listed label.
@@ -185,7 +205,7 @@ func (r *Reader) count(f filter) (*rows, error) {
 				continue
 			}
 			whole = whole && !span.oldest.before(f.from) && !f.precedes(span.first, place) &&
-				span.last <= f.until
+				span.last <= f.until && !f.needsEveryRow()
 		}
 		if n > 0 && !whole {
 			n = 0
@@ -242,7 +262,8 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
 			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.position) &&
-				s.at.arrived <= s.until
+				s.at.arrived <= s.until && (s.to == stamp{} || s.at.before(s.to)) &&
+				(!s.dated || s.order.hasDate(s.batch.Row(i)))
 		}
 		if !mine && !others {
 			continue

@@ -190,11 +190,10 @@ func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	if o.column == "" {
 		return s
 	}
-	t := schemas.StoredTime(rows.Row(i)[o.offset])
-	own := t.Unix()
+	own := schemas.StoredTime(rows.Row(i)[o.offset]).Unix()
 	ahead := own > m.Arrived+day && m.Arrived >= minPlausibleTime || own > o.horizon+day &&
 		o.horizon > 0
-	if !t.IsZero() && max(own, -own) > 366*day && !ahead {
+	if o.hasDate(rows.Row(i)) && !ahead {
 		s.time = own
 	}
 	if s.time < at && r.snapshot.IsFeedback(block) {

@@ -306,5 +306,10 @@ func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
 	w.rows.NewSince(evalWindow.At)
 	w.rows.SetMinRows(store.Train, minTrainRows(t, s))
 	w.rows.SetMinRows(store.Validation, minEvalRows)
+	if t.Backtest && t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		w.rows.HoldOut(examples.BacktestEvaluation)
+	} else if t.Backtest {
+		w.rows.HoldOut(examples.BacktestTraining)
+	}
 	return nil
 }

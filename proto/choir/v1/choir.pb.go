@@ -3728,8 +3728,8 @@ type Task struct {
 	LastReplacement uint64     `protobuf:"varint,42,opt,name=last_replacement,json=lastReplacement,proto3" json:"last_replacement,omitempty"`
 	TrainWindow     *RowWindow `protobuf:"bytes,80,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the training rows to read; all rows if absent
 	JudgeWindow     *RowWindow `protobuf:"bytes,81,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows to read; all rows if absent
-	// In recurring jobs, the round number from which the current run's training rounds are counted; 0
-	// means from the job's first round.
+	// The round number from which the current run's training rounds are counted; 0 means from the
+	// job's first round.
 	Began uint64 `protobuf:"varint,82,opt,name=began,proto3" json:"began,omitempty"`
 	// In evaluation rounds, the indexes of the candidates that the node includes in its Review. If
 	// the list is empty, the update has no review.
@@ -3746,7 +3746,10 @@ type Task struct {
 	// Absent if the job has no table settings.
 	Statuses *LabelStatuses `protobuf:"bytes,95,opt,name=statuses,proto3" json:"statuses,omitempty"`
 	// Number of times that the job was restarted. When it rises, a node forgets the job's statistics.
-	Restarts      uint64 `protobuf:"varint,96,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	Restarts uint64 `protobuf:"varint,96,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	// True if the round belongs to a backtest. The node holds out the newest fifth of its rows, and
+	// reads them only in the evaluation round. It ignores both windows.
+	Backtest      bool `protobuf:"varint,106,opt,name=backtest,proto3" json:"backtest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4003,6 +4006,13 @@ func (x *Task) GetRestarts() uint64 {
 		return x.Restarts
 	}
 	return 0
+}
+
+func (x *Task) GetBacktest() bool {
+	if x != nil {
+		return x.Backtest
+	}
+	return false
 }
 
 // LabelStatuses holds the lists of a job's label that the job's schema omits. A node declines the
@@ -6806,7 +6816,8 @@ func (x *Standing) GetTotals() bool {
 	return false
 }
 
-// Backtest is a metric that choir try measured on rows later than those that it trained on.
+// Backtest is a metric on rows later than those that the model trained on. It comes from choir try,
+// or from the job's first run.
 type Backtest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Metric   string                 `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`      // see Figure.key
@@ -6818,6 +6829,8 @@ type Backtest struct {
 	Verdict           string `protobuf:"bytes,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	AveragePrecision  int64  `protobuf:"varint,7,opt,name=average_precision,json=averagePrecision,proto3" json:"average_precision,omitempty"`
 	BaselinePrecision int64  `protobuf:"varint,8,opt,name=baseline_precision,json=baselinePrecision,proto3" json:"baseline_precision,omitempty"`
+	OffsetRemoved     bool   `protobuf:"varint,18,opt,name=offset_removed,json=offsetRemoved,proto3" json:"offset_removed,omitempty"`
+	OnNodes           bool   `protobuf:"varint,19,opt,name=on_nodes,json=onNodes,proto3" json:"on_nodes,omitempty"` // true if the job measured it on its nodes
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -6906,6 +6919,20 @@ func (x *Backtest) GetBaselinePrecision() int64 {
 		return x.BaselinePrecision
 	}
 	return 0
+}
+
+func (x *Backtest) GetOffsetRemoved() bool {
+	if x != nil {
+		return x.OffsetRemoved
+	}
+	return false
+}
+
+func (x *Backtest) GetOnNodes() bool {
+	if x != nil {
+		return x.OnNodes
+	}
+	return false
 }
 
 // Figure is the value of one model quality metric. In a list, the first is the primary metric, on
@@ -10279,7 +10306,9 @@ type SubmitJobRequest struct {
 	// Confirms that the job's unmasked reports may expose nodes in earlier masked sums.
 	Unmask bool `protobuf:"varint,401,opt,name=unmask,proto3" json:"unmask,omitempty"`
 	// With update, ends the current run, and starts one from scratch with new statistics.
-	Restart       bool `protobuf:"varint,402,opt,name=restart,proto3" json:"restart,omitempty"`
+	Restart bool `protobuf:"varint,402,opt,name=restart,proto3" json:"restart,omitempty"`
+	// Asks a new job to make its own backtest, if it can and the request has none.
+	WantsBacktest bool `protobuf:"varint,412,opt,name=wants_backtest,json=wantsBacktest,proto3" json:"wants_backtest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10408,6 +10437,13 @@ func (x *SubmitJobRequest) GetUnmask() bool {
 func (x *SubmitJobRequest) GetRestart() bool {
 	if x != nil {
 		return x.Restart
+	}
+	return false
+}
+
+func (x *SubmitJobRequest) GetWantsBacktest() bool {
+	if x != nil {
+		return x.WantsBacktest
 	}
 	return false
 }
@@ -14820,6 +14856,9 @@ type SubmitJob struct {
 	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`                                  // not with update
 	Keys          []string    `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`                                        // see SubmitJobRequest.keys
 	Restarts      bool        `protobuf:"varint,402,opt,name=restarts,proto3" json:"restarts,omitempty"`                               // see SubmitJobRequest.restart
+	// True if the job's first run starts with a backtest. With update, true if an unfinished backtest
+	// goes on.
+	Backtests     bool `protobuf:"varint,412,opt,name=backtests,proto3" json:"backtests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14955,6 +14994,13 @@ func (x *SubmitJob) GetKeys() []string {
 func (x *SubmitJob) GetRestarts() bool {
 	if x != nil {
 		return x.Restarts
+	}
+	return false
+}
+
+func (x *SubmitJob) GetBacktests() bool {
+	if x != nil {
+		return x.Backtests
 	}
 	return false
 }
@@ -17188,7 +17234,9 @@ type ControlJob struct {
 	Plan      *RunPlan         `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`
 	Extension *SchemaExtension `protobuf:"bytes,210,opt,name=extension,proto3" json:"extension,omitempty"` // for the action "extend", which also has time_ms and term
 	// For the action "routine", which also has time_ms. For "again", it renews the start times.
-	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
+	Routine *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
+	// For the action "backtested", which also has term; absent if the backtest has no result.
+	Backtest      *Backtest `protobuf:"bytes,330,opt,name=backtest,proto3" json:"backtest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17296,6 +17344,13 @@ func (x *ControlJob) GetExtension() *SchemaExtension {
 func (x *ControlJob) GetRoutine() *JobRoutine {
 	if x != nil {
 		return x.Routine
+	}
+	return nil
+}
+
+func (x *ControlJob) GetBacktest() *Backtest {
+	if x != nil {
+		return x.Backtest
 	}
 	return nil
 }
@@ -21612,7 +21667,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xbb\b\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xd7\b\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -21656,7 +21711,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"scorecards\x18W \x01(\bR\n" +
 	"scorecards\x123\n" +
 	"\bstatuses\x18_ \x01(\v2\x17.choir.v1.LabelStatusesR\bstatuses\x12\x1a\n" +
-	"\brestarts\x18` \x01(\x04R\brestarts\"\xe3\x01\n" +
+	"\brestarts\x18` \x01(\x04R\brestarts\x12\x1a\n" +
+	"\bbacktest\x18j \x01(\bR\bbacktest\"\xe3\x01\n" +
 	"\rLabelStatuses\x12\x17\n" +
 	"\anone_of\x18\x01 \x03(\tR\x06noneOf\x12\x18\n" +
 	"\apending\x18\x02 \x03(\tR\apending\x12Z\n" +
@@ -21917,7 +21973,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tscorecard\x18\t \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\x12\x14\n" +
 	"\x05first\x18\n" +
 	" \x01(\bR\x05first\x12\x16\n" +
-	"\x06totals\x18\v \x01(\bR\x06totals\"\xf2\x01\n" +
+	"\x06totals\x18\v \x01(\bR\x06totals\"\xb4\x02\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
@@ -21926,7 +21982,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04from\x18\x05 \x01(\tR\x04from\x12\x18\n" +
 	"\averdict\x18\x06 \x01(\tR\averdict\x12+\n" +
 	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
-	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\"f\n" +
+	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\x12%\n" +
+	"\x0eoffset_removed\x18\x12 \x01(\bR\roffsetRemoved\x12\x19\n" +
+	"\bon_nodes\x18\x13 \x01(\bR\aonNodes\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +
@@ -22173,7 +22231,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xef\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x97\x04\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -22190,7 +22248,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x17\n" +
 	"\x06unmask\x18\x91\x03 \x01(\bR\x06unmask\x12\x19\n" +
-	"\arestart\x18\x92\x03 \x01(\bR\arestart\"\x86\x01\n" +
+	"\arestart\x18\x92\x03 \x01(\bR\arestart\x12&\n" +
+	"\x0ewants_backtest\x18\x9c\x03 \x01(\bR\rwantsBacktest\"\x86\x01\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -22596,7 +22655,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"(\n" +
 	"\rExpireDevices\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xfa\x03\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\x99\x04\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -22612,7 +22671,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12/\n" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x1b\n" +
-	"\brestarts\x18\x92\x03 \x01(\bR\brestarts\"^\n" +
+	"\brestarts\x18\x92\x03 \x01(\bR\brestarts\x12\x1d\n" +
+	"\tbacktests\x18\x9c\x03 \x01(\bR\tbacktests\"^\n" +
 	"\n" +
 	"JobRoutine\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\tR\x02at\x12#\n" +
@@ -22807,7 +22867,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"SignRoster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x85\x03\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xb6\x03\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -22821,7 +22881,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
 	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\x128\n" +
 	"\textension\x18\xd2\x01 \x01(\v2\x19.choir.v1.SchemaExtensionR\textension\x12/\n" +
-	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\"\xb4\x01\n" +
+	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12/\n" +
+	"\bbacktest\x18\xca\x02 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"\xb4\x01\n" +
 	"\x0fSchemaExtension\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\fR\brevision\x12\x16\n" +
 	"\x06schema\x18\x02 \x01(\fR\x06schema\x12\x1f\n" +
@@ -23817,175 +23878,176 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	244, // 252: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
 	211, // 253: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
 	181, // 254: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	212, // 255: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 256: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	215, // 257: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	215, // 258: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	233, // 259: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	232, // 260: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	234, // 261: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	273, // 262: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 263: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	238, // 264: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	235, // 265: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	274, // 266: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	243, // 267: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	243, // 268: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	246, // 269: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	248, // 270: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	247, // 271: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	247, // 272: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	249, // 273: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	255, // 274: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	256, // 275: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	253, // 276: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	258, // 277: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	257, // 278: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	263, // 279: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	266, // 280: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	261, // 281: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	262, // 282: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	82,  // 283: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	82,  // 284: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	264, // 285: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	265, // 286: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	80,  // 287: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	82,  // 288: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	79,  // 289: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	82,  // 290: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 291: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 292: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 293: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 294: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 295: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	62,  // 296: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	65,  // 297: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	69,  // 298: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	72,  // 299: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	55,  // 300: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	89,  // 301: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	91,  // 302: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	94,  // 303: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	96,  // 304: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	103, // 305: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	105, // 306: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	107, // 307: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	110, // 308: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	114, // 309: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	118, // 310: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	120, // 311: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	122, // 312: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	112, // 313: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	124, // 314: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	126, // 315: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	135, // 316: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	137, // 317: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	141, // 318: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	141, // 319: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	72,  // 320: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	69,  // 321: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	148, // 322: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	151, // 323: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	128, // 324: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	130, // 325: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	239, // 326: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	134, // 327: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	133, // 328: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	132, // 329: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	70,  // 330: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	152, // 331: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	154, // 332: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	228, // 333: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	230, // 334: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	236, // 335: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 336: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 337: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 338: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 339: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	203, // 340: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 341: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	240, // 342: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 343: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 344: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 345: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	47,  // 346: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	156, // 347: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	70,  // 348: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	69,  // 349: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	158, // 350: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	164, // 351: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	166, // 352: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	57,  // 353: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	259, // 354: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 355: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 356: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 357: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 358: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 359: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	64,  // 360: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	66,  // 361: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	70,  // 362: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	73,  // 363: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	56,  // 364: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	90,  // 365: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	92,  // 366: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	95,  // 367: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	97,  // 368: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	104, // 369: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	106, // 370: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	108, // 371: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	111, // 372: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	115, // 373: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	119, // 374: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	121, // 375: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	123, // 376: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	113, // 377: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	125, // 378: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	127, // 379: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	136, // 380: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	138, // 381: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	142, // 382: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	142, // 383: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	73,  // 384: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	70,  // 385: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	149, // 386: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	70,  // 387: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	129, // 388: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	131, // 389: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	70,  // 390: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	73,  // 391: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	73,  // 392: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	138, // 393: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 394: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	153, // 395: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	155, // 396: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	229, // 397: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	231, // 398: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	237, // 399: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 400: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 401: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 402: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 403: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	204, // 404: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 405: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	241, // 406: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 407: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 408: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 409: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	48,  // 410: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	157, // 411: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	71,  // 412: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	70,  // 413: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	160, // 414: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	165, // 415: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	167, // 416: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	58,  // 417: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	260, // 418: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	355, // [355:419] is the sub-list for method output_type
-	291, // [291:355] is the sub-list for method input_type
-	291, // [291:291] is the sub-list for extension type_name
-	291, // [291:291] is the sub-list for extension extendee
-	0,   // [0:291] is the sub-list for field type_name
+	81,  // 255: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
+	212, // 256: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 257: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	215, // 258: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	215, // 259: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	233, // 260: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	232, // 261: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	234, // 262: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	273, // 263: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 264: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	238, // 265: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	235, // 266: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	274, // 267: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	243, // 268: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	243, // 269: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	246, // 270: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	248, // 271: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	247, // 272: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	247, // 273: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	249, // 274: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	255, // 275: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	256, // 276: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	253, // 277: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	258, // 278: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	257, // 279: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	263, // 280: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	266, // 281: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	261, // 282: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	262, // 283: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	82,  // 284: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	82,  // 285: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	264, // 286: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	265, // 287: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	80,  // 288: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	82,  // 289: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	79,  // 290: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	82,  // 291: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 292: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 293: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 294: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 295: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 296: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	62,  // 297: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	65,  // 298: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	69,  // 299: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	72,  // 300: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	55,  // 301: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	89,  // 302: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	91,  // 303: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	94,  // 304: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	96,  // 305: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	103, // 306: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	105, // 307: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	107, // 308: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	110, // 309: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	114, // 310: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	118, // 311: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	120, // 312: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	122, // 313: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	112, // 314: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	124, // 315: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	126, // 316: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	135, // 317: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	137, // 318: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	141, // 319: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	141, // 320: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	72,  // 321: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	69,  // 322: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	148, // 323: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	151, // 324: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	128, // 325: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	130, // 326: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	239, // 327: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	134, // 328: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	133, // 329: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	132, // 330: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	70,  // 331: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	152, // 332: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	154, // 333: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	228, // 334: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	230, // 335: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	236, // 336: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 337: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 338: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 339: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 340: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	203, // 341: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 342: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	240, // 343: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 344: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 345: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 346: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	47,  // 347: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	156, // 348: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	70,  // 349: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	69,  // 350: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	158, // 351: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	164, // 352: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	166, // 353: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	57,  // 354: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	259, // 355: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 356: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 357: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 358: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 359: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 360: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	64,  // 361: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	66,  // 362: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	70,  // 363: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	73,  // 364: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	56,  // 365: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	90,  // 366: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	92,  // 367: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	95,  // 368: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	97,  // 369: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	104, // 370: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	106, // 371: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	108, // 372: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	111, // 373: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	115, // 374: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	119, // 375: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	121, // 376: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	123, // 377: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	113, // 378: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	125, // 379: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	127, // 380: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	136, // 381: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	138, // 382: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	142, // 383: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	142, // 384: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	73,  // 385: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	70,  // 386: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	149, // 387: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	70,  // 388: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	129, // 389: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	131, // 390: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	70,  // 391: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	73,  // 392: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	73,  // 393: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	138, // 394: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 395: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	153, // 396: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	155, // 397: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	229, // 398: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	231, // 399: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	237, // 400: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 401: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 402: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 403: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 404: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	204, // 405: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 406: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	241, // 407: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 408: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 409: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 410: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	48,  // 411: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	157, // 412: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	71,  // 413: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	70,  // 414: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	160, // 415: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	165, // 416: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	167, // 417: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	58,  // 418: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	260, // 419: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	356, // [356:420] is the sub-list for method output_type
+	292, // [292:356] is the sub-list for method input_type
+	292, // [292:292] is the sub-list for extension type_name
+	292, // [292:292] is the sub-list for extension extendee
+	0,   // [0:292] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }

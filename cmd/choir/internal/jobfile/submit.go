@@ -32,6 +32,7 @@ func (s *Submission) Submit(
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return err
 	}
+	s.WantsBacktest = true
 	var reply *choirv1.SubmitJobReply
 	if s.Model == nil {
 		reply, err = f.Operators().SubmitJob(ctx, s.SubmitJobRequest)

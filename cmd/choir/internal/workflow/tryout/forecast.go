@@ -3,7 +3,6 @@ package tryout
 import (
 	"math"
 	"slices"
-	"time"
 
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
@@ -27,12 +26,6 @@ func (f Forecast) FormatWAPE() string {
 		return "-"
 	}
 	return format.Metric(*f.WAPE)
-}
-
-// labelAge returns how many seconds older than a predicted row another row must be for its label to
-// be known. Like the history features, it allows for days and months that differ in length.
-func labelAge(s *schemas.Schema, horizon, step time.Duration) float64 {
-	return (horizon - step/12 + schemas.LabelDelay(s)).Seconds()
 }
 
 // forecast gives the test rows their naive forecasts, each from the labels that are known one

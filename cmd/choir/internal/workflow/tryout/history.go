@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/history"
+	"choir.example/internal/data/holdout"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/series"
 	"choir.example/internal/eval/scorecard"
@@ -71,7 +72,7 @@ func markEntities(s *schemas.Schema, records []*record) {
 // If they are over three quarters of the older records, it keeps them and sets t.NoGap.
 func (t *Split) leaveGap(s *schemas.Schema, shards []shard, cuts []float64) []shard {
 	horizon, step := schemas.HorizonAndStep(s.History)
-	age, kept, older := labelAge(s, horizon, step), slices.Clone(shards), 0
+	age, kept, older := holdout.LabelAge(s, horizon, step), slices.Clone(shards), 0
 	for i, h := range shards {
 		known := unixSeconds(cuts[i]) - age
 		kept[i].records = nil
@@ -86,7 +87,7 @@ func (t *Split) leaveGap(s *schemas.Schema, shards []shard, cuts []float64) []sh
 			}
 		}
 	}
-	if 4*t.GapRows > 3*older {
+	if holdout.IsGapTooWide(t.GapRows, older) {
 		t.GapRows, t.NoGap = 0, true
 		return shards
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"choir.example/internal/data/holdout"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/series"
 	"choir.example/simulate/dataset"
@@ -16,7 +17,7 @@ import (
 // holdoutEvery sets the sizes of the splits. The fraction 1/holdoutEvery of all rows is used for
 // testing. The same fraction of the remaining rows is used for validation, as when a real node
 // imports data.
-const holdoutEvery = 5
+const holdoutEvery = holdout.Every
 
 // Split describes how the test rows were chosen.
 type Split struct {
@@ -167,9 +168,9 @@ func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) 
 	if 2*len(all) < rows {
 		return nil
 	}
-	common, spanning, dividing := cal.holdoutCutoff(all), 0, 0
+	common, spanning, dividing := holdout.Cutoff(all, cal.zone), 0, 0
 	for _, times := range each {
-		own := cal.holdoutCutoff(times)
+		own := holdout.Cutoff(times, cal.zone)
 		cuts = append(cuts, own)
 		if !math.IsNaN(own) {
 			dividing++
@@ -225,34 +226,4 @@ func (c calendar) format(t float64) string {
 	default:
 		return at.Format(time.DateTime)
 	}
-}
-
-// holdoutCutoff returns the time at which the held-out rows start, given the sorted times of all
-// rows. About 1/holdoutEvery of the times are at or after this cutoff. The cutoff never separates
-// equal times, and keeps whole days together if possible. The result is NaN if there is no suitable
-// cutoff.
-func (c calendar) holdoutCutoff(times []float64) float64 {
-	cut, share := nearestCutoff(times, c.startOfDay)
-	if share >= .1 && share <= .3 {
-		return cut
-	}
-	cut, share = nearestCutoff(times, func(t float64) float64 { return t })
-	if share >= .05 && share <= .6 {
-		return cut
-	}
-	return math.NaN()
-}
-
-// nearestCutoff chooses the time at which the held-out rows start. The cutoff is always the start
-// of a period, such as a day; `start` maps a time to the start of its period. nearestCutoff also
-// returns the fraction of rows held out, which is as close as possible to 1/holdoutEvery.
-func nearestCutoff(times []float64, start func(float64) float64) (cut, share float64) {
-	for i := 1; i < len(times); i++ {
-		from, newer := start(times[i]), float64(len(times)-i)/float64(len(times))
-		closer := math.Abs(newer-1./holdoutEvery) < math.Abs(share-1./holdoutEvery)
-		if from > times[i-1] && (share == 0 || closer) {
-			cut, share = from, newer
-		}
-	}
-	return cut, share
 }
