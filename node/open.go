@@ -254,7 +254,7 @@ func (n *Node) connectWorker() {
 			Allowed: n.mayReportDataMetrics},
 		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
 			Done: func(job *training.Spec) {
-				n.evaluator.RememberJob(job.JobSpec, job.Declared)
+				n.evaluator.RememberJob(job.WithoutBacktest(), job.Declared)
 				if n.env.durable && !n.cfg.Device {
 					n.terms.Note(job.JobSpec)
 				}

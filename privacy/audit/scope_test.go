@@ -141,7 +141,7 @@ func TestActsNeedTheirPerson(t *testing.T) {
 // examples.
 func TestScopeAndLimitsKeepTheirEncoding(t *testing.T) {
 	for _, e := range []example{
-		{&JobTerms{Job: "j", Scope: Scope{"m", "t", []string{"c"}, 1, "l", []Condition{{"r", []string{"e"}}}, 2, 3, 4, "", false, "", nil, nil, false}},
+		{&JobTerms{Job: "j", Scope: Scope{"m", "t", []string{"c"}, 1, "l", []Condition{{"r", []string{"e"}}}, 2, 3, 4, "", false, "", nil, nil, false, false}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d 0174 010163 01 016c 01 0172 010165 02 03 04"},
 		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Trainer: "{}"}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 8) + "027b7d"},
@@ -152,6 +152,8 @@ func TestScopeAndLimitsKeepTheirEncoding(t *testing.T) {
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 9) + "01"},
 		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Question: "?"}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 9) + "00 013f"},
+		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Backtest: true}},
+			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 8+6) + "01"},
 		{&Decision{Limits: Limits{true, 2, 3}}, "01 1d" + strings.Repeat("00", 4+32+9+3) + "01 02 06"},
 	} {
 		b := e.bytes(t)

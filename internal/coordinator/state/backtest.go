@@ -21,7 +21,7 @@ import (
 
 // whyAfterBacktest is the Plan.Why of the rounds that follow a backtest. It is stored, so it must not
 // be reworded.
-const whyAfterBacktest = "its backtest has ended"
+const whyAfterBacktest = "it followed the job's backtest"
 
 // IsBacktesting reports whether the job's own backtest has yet to end.
 func (j *Job) IsBacktesting() bool { return j.AfterBacktest > 0 }

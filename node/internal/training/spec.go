@@ -7,6 +7,8 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // Task holds a task message from the coordinators, together with its parsed job specification. Call
@@ -47,7 +49,7 @@ type Spec struct {
 	*choirv1.JobSpec
 	Declared jobspec.Declared
 
-	// `began` is the number of the last round before the current run of a recurring job. The run's
+	// `began` is the number of the last round before the current run. The run's
 	// training rounds are counted from there. If `began` is 0, they are counted from the start of
 	// the job.
 	began     uint64
@@ -77,6 +79,17 @@ func readSpec(job *choirv1.JobSpec) *Spec {
 	}
 	s.privacy = settings.Privacy
 	return s
+}
+
+// WithoutBacktest returns the job's specification. For a job that runs once, it does not count the
+// rounds of an earlier backtest.
+func (s *Spec) WithoutBacktest() *choirv1.JobSpec {
+	if s.began == 0 || s.EveryMs > 0 {
+		return s.JobSpec
+	}
+	spec := proto.CloneOf(s.JobSpec)
+	spec.Rounds -= min(s.began, spec.Rounds)
+	return spec
 }
 
 // IsPrivate reports whether the job has differential privacy.

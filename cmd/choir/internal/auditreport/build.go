@@ -230,6 +230,8 @@ func (r *builder) readJob(record audit.Record) {
 		case audit.ActionRegroup:
 			r.add(&r.job(x.Job).Events, "the fixed sets of nodes were regrouped: sums from before and "+
 				"after the change can be subtracted from each other")
+		case audit.ActionBacktested:
+			r.add(&r.job(x.Job).Events, "ended its backtest, whose model is never released")
 		case "continue":
 			r.add(&r.job(x.Job).Events, "continued; extra rounds: %d", x.Rounds)
 		}
