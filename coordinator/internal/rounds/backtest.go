@@ -9,10 +9,6 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// backtestNote is the note in the status of a job that is making its backtest.
-const backtestNote = "the first run starts with a backtest on each node's newest rows, and then trains " +
-	"from scratch on all rows"
-
 // endBacktest records the result of a job's backtest, if it has one. The job then trains on all rows.
 func (rs *Rounds) endBacktest(ctx context.Context, term uint64, j *state.Job) error {
 	return rs.ProposeAsLeader(ctx, state.EndBacktest(j.Name, j.BacktestResult(), term))

@@ -134,7 +134,7 @@ func (rs *Rounds) DescribeRun(
 ) {
 	out.Plan = j.Plan.Message()
 	if j.IsBacktesting() {
-		out.Notes = append(out.Notes, backtestNote)
+		out.Notes = append(out.Notes, review.Backtesting)
 	}
 	if j.Routine.At != "" && !j.Ended() {
 		note := "runs start at " + j.Routine.At

@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/usererr"
@@ -122,6 +123,7 @@ type watcher struct {
 	stragglerLines    []string              // last printed lines about slow nodes
 	stragglersPrinted time.Time
 	warned            bool     // whether a quantisationWarning has been printed
+	backtesting       bool     // whether the previous status had the note on a backtest
 	release           uint64   // the job's release in the previous status
 	justPublished     bool     // whether that release is new, and its metrics are not printed yet
 	progress          throttle // lines about a round that admits devices
@@ -134,6 +136,13 @@ func (w *watcher) print(v jobView) error {
 	}
 	w.progress.mu.Lock()
 	defer w.progress.mu.Unlock()
+	backtesting := slices.Contains(v.Notes, review.Backtesting)
+	if backtesting && !w.backtesting {
+		if _, err := fmt.Fprintf(w.out, "%s: %s\n", v.Name, review.Backtesting); err != nil {
+			return err
+		}
+	}
+	w.backtesting = backtesting
 	for _, r := range v.Rounds {
 		key := [2]uint64{r.Round, uint64(r.Attempt)}
 		if w.printed[key] || r.State != "closed" && r.State != "abandoned" {
