@@ -90,6 +90,15 @@ func (r *Recipe) Fill(t *Table, row schemas.Row) {
 	r.FillAt(t, row, leadOf(id, step, r.horizon))
 }
 
+// FillHeldOut is like Fill for a row of a backtest, whose held-out rows start at the given Unix time.
+// It shortens a lead time that would reach back into the steps on which the model has trained.
+func (r *Recipe) FillHeldOut(t *Table, row schemas.Row, start float64) {
+	id, _ := r.id(row, 0)
+	_, step := r.Locate(t, row)
+	first, _ := t.wall(start)
+	r.FillAt(t, row, min(leadOf(id, step, r.horizon), max(step-t.stepOf(first)+1, 1)))
+}
+
 // FillAt sets the features of a row from the totals up to `lead` steps before it. They are missing if
 // the series had not sold by then.
 func (r *Recipe) FillAt(t *Table, row schemas.Row, lead int) {

@@ -37,8 +37,9 @@ func (r *Reader) backtestRows(part store.Part, minRows, maxRows int) (*rows, err
 		return nil, err
 	}
 	f := filter{part: part, from: earliest, until: noDeadline}
+	later := part == store.Validation && r.backtest == BacktestEvaluation
 	switch {
-	case part != store.Validation || r.backtest != BacktestEvaluation:
+	case !later:
 		f.to, err = r.cellStart(part, d.end)
 	case r.coarse: // cells belong to one split
 		f.from, err = r.cellStart(part, d.start)
@@ -48,6 +49,15 @@ func (r *Reader) backtestRows(part store.Part, minRows, maxRows int) (*rows, err
 	if err != nil {
 		return nil, err
 	}
+	s, err := r.limited(f, minRows, maxRows)
+	if err == nil && later {
+		s.heldOutFrom = d.start.time
+	}
+	return s, err
+}
+
+// limited is like newest, but selects whole cells if the reader is Coarse.
+func (r *Reader) limited(f filter, minRows, maxRows int) (*rows, error) {
 	if !r.coarse {
 		return r.newest(f, maxRows)
 	}
@@ -67,7 +77,8 @@ func (r *Reader) divide() (division, error) {
 	}
 	start := stamp{time: int64(cutoff)}
 	d := division{start, start}
-	if h := r.schema.History; h != nil {
+	// Totals need no gap, because their lead times can be shortened.
+	if h := r.schema.History; h != nil && !h.Totals {
 		horizon, step := schemas.HorizonAndStep(h)
 		d.end.time = min(start.time, start.time-int64(holdout.LabelAge(r.schema, horizon, step))+1)
 	}

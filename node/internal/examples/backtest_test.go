@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -84,5 +86,52 @@ func TestATableThatCannotHoldOutStillTrains(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// A model must not have trained on a label that is unknown when a later row is predicted.
+func TestABacktestOfAForecastRespectsItsHorizon(t *testing.T) {
+	for totals, want := range map[bool]string{
+		false: "trains until day 73, evaluates from day 80",
+		true:  "trains until day 80, evaluates from day 81", // the first days give no examples
+	} {
+		s := &schemas.Schema{Name: "sales", Unit: "row", Label: "n", Grow: true,
+			History: &schemas.History{By: []string{"item"}, Horizon: "7d", Step: "1d", Totals: totals},
+			Columns: []schemas.Column{{Name: "at", Kind: schemas.Time}, {Name: "item", Entity: true},
+				{Name: "n", Kind: schemas.Numeric, Max: 50}}}
+		s.Complete()
+		table := storetest.Open(t, t.TempDir())
+		check(t, table.SetSchema(s))
+		first := time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
+		csv := "at,item,n\n"
+		for i := range 100 * 10 {
+			csv += fmt.Sprintf("%s,item-%d,3\n", first.AddDate(0, 0, i/10).Format(time.DateOnly), i%10)
+		}
+		storetest.ImportAs(t, table, store.Source{}, csv)
+		job := schemas.WithHistoryColumns(s.WithoutKeys())
+		r, err := poolOf(plenty).Round(table, job)
+		check(t, err)
+		defer r.Close()
+		at, _ := job.Place("at")
+		days := func(stage BacktestStage, part store.Part) (all []int) {
+			r.HoldOut(stage)
+			check(t, r.Each(part, func(rows []schemas.Row) error {
+				for _, row := range rows {
+					n := int(int64(row[at])-first.Unix()) / day
+					if totals && stage == BacktestEvaluation && n-r.history.OfTotals.Lead(row) < 80 {
+						t.Errorf("day %d is forecast %d days ahead", n, r.history.OfTotals.Lead(row))
+					}
+					all = append(all, n)
+				}
+				return nil
+			}))
+			return all
+		}
+		earlier := slices.Concat(days(BacktestTraining, store.Train), days(BacktestTraining, store.Validation))
+		got := fmt.Sprintf("trains until day %d, evaluates from day %d", slices.Max(earlier),
+			slices.Min(days(BacktestEvaluation, store.Validation)))
+		if got != want {
+			t.Errorf("totals %v: %s, want %s", totals, got, want)
+		}
 	}
 }

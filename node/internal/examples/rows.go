@@ -81,6 +81,8 @@ type selection struct {
 	n      int     // sum of counts
 	// unlisted counts the rows that would match if the schema listed their class or item.
 	unlisted int
+	// heldOutFrom is the cutoff in Unix seconds if these are the later rows of a backtest, or else 0.
+	heldOutFrom int64
 	// skip, if not nil, omits rows, such as validation rows whose group has training rows.
 	skip func(block, row int) bool
 }

@@ -39,12 +39,16 @@ func (r *Reader) findTotals(other *Reader) (err error) {
 func (r *Reader) Totals() *totals.Table { return r.totals.Table }
 
 // fillHistory sets the history features of a row.
-func (r *Reader) fillHistory(row schemas.Row) error {
-	if r.totals.Table != nil {
-		r.history.OfTotals.Fill(r.totals.Table, row)
-		return nil
+func (s *rows) fillHistory(row schemas.Row) error {
+	switch {
+	case s.totals.Table == nil:
+		return s.history.With(func(x *history.Index) { s.history.Fill(x, row) })
+	case s.heldOutFrom != 0:
+		s.history.OfTotals.FillHeldOut(s.totals.Table, row, float64(s.heldOutFrom))
+	default:
+		s.history.OfTotals.Fill(s.totals.Table, row)
 	}
-	return r.history.With(func(x *history.Index) { r.history.Fill(x, row) })
+	return nil
 }
 
 // naive returns the baselines' forecasts for a row of a series.
