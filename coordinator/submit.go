@@ -73,6 +73,7 @@ func (c *Coordinator) submit(
 	if err != nil {
 		return nil, rpcError("submit job", err)
 	}
+	cmd.Backtests = req.WantsBacktest && c.canBacktest(cmd, req.Spec)
 	cmd.Renews = renewsByDefault(req.Spec)
 	if err := c.completeSubmission(ctx, "submit job", cmd, req.Spec); err != nil {
 		return nil, err

@@ -3728,8 +3728,8 @@ type Task struct {
 	LastReplacement uint64     `protobuf:"varint,42,opt,name=last_replacement,json=lastReplacement,proto3" json:"last_replacement,omitempty"`
 	TrainWindow     *RowWindow `protobuf:"bytes,80,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the training rows to read; all rows if absent
 	JudgeWindow     *RowWindow `protobuf:"bytes,81,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows to read; all rows if absent
-	// In recurring jobs, the round number from which the current run's training rounds are counted; 0
-	// means from the job's first round.
+	// The round number from which the current run's training rounds are counted; 0 means from the
+	// job's first round.
 	Began uint64 `protobuf:"varint,82,opt,name=began,proto3" json:"began,omitempty"`
 	// In evaluation rounds, the indexes of the candidates that the node includes in its Review. If
 	// the list is empty, the update has no review.
@@ -3746,7 +3746,10 @@ type Task struct {
 	// Absent if the job has no table settings.
 	Statuses *LabelStatuses `protobuf:"bytes,95,opt,name=statuses,proto3" json:"statuses,omitempty"`
 	// Number of times that the job was restarted. When it rises, a node forgets the job's statistics.
-	Restarts      uint64 `protobuf:"varint,96,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	Restarts uint64 `protobuf:"varint,96,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	// True if the round belongs to a backtest. The node holds out the newest fifth of its rows, and
+	// reads them only in the evaluation round. It ignores both windows.
+	Backtest      bool `protobuf:"varint,106,opt,name=backtest,proto3" json:"backtest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4003,6 +4006,13 @@ func (x *Task) GetRestarts() uint64 {
 		return x.Restarts
 	}
 	return 0
+}
+
+func (x *Task) GetBacktest() bool {
+	if x != nil {
+		return x.Backtest
+	}
+	return false
 }
 
 // LabelStatuses holds the lists of a job's label that the job's schema omits. A node declines the
@@ -6830,7 +6840,8 @@ func (x *Standing) GetTotals() bool {
 	return false
 }
 
-// Backtest is a metric that choir try measured on rows later than those that it trained on.
+// Backtest is a metric on rows later than those that the model trained on. It comes from choir try,
+// or from the job's first run.
 type Backtest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Metric   string                 `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`      // see Figure.key
@@ -6842,6 +6853,8 @@ type Backtest struct {
 	Verdict           string `protobuf:"bytes,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	AveragePrecision  int64  `protobuf:"varint,7,opt,name=average_precision,json=averagePrecision,proto3" json:"average_precision,omitempty"`
 	BaselinePrecision int64  `protobuf:"varint,8,opt,name=baseline_precision,json=baselinePrecision,proto3" json:"baseline_precision,omitempty"`
+	OffsetRemoved     bool   `protobuf:"varint,18,opt,name=offset_removed,json=offsetRemoved,proto3" json:"offset_removed,omitempty"`
+	OnNodes           bool   `protobuf:"varint,19,opt,name=on_nodes,json=onNodes,proto3" json:"on_nodes,omitempty"` // true if the job measured it on its nodes
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -6930,6 +6943,20 @@ func (x *Backtest) GetBaselinePrecision() int64 {
 		return x.BaselinePrecision
 	}
 	return 0
+}
+
+func (x *Backtest) GetOffsetRemoved() bool {
+	if x != nil {
+		return x.OffsetRemoved
+	}
+	return false
+}
+
+func (x *Backtest) GetOnNodes() bool {
+	if x != nil {
+		return x.OnNodes
+	}
+	return false
 }
 
 // Figure is the value of one model quality metric. In a list, the first is the primary metric, on
@@ -10312,7 +10339,9 @@ type SubmitJobRequest struct {
 	// Confirms that the job's unmasked reports may expose nodes in earlier masked sums.
 	Unmask bool `protobuf:"varint,401,opt,name=unmask,proto3" json:"unmask,omitempty"`
 	// With update, ends the current run, and starts one from scratch with new statistics.
-	Restart       bool `protobuf:"varint,402,opt,name=restart,proto3" json:"restart,omitempty"`
+	Restart bool `protobuf:"varint,402,opt,name=restart,proto3" json:"restart,omitempty"`
+	// Asks a new job to make its own backtest, if it can and the request has none.
+	WantsBacktest bool `protobuf:"varint,412,opt,name=wants_backtest,json=wantsBacktest,proto3" json:"wants_backtest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10441,6 +10470,13 @@ func (x *SubmitJobRequest) GetUnmask() bool {
 func (x *SubmitJobRequest) GetRestart() bool {
 	if x != nil {
 		return x.Restart
+	}
+	return false
+}
+
+func (x *SubmitJobRequest) GetWantsBacktest() bool {
+	if x != nil {
+		return x.WantsBacktest
 	}
 	return false
 }
@@ -14869,6 +14905,9 @@ type SubmitJob struct {
 	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`                                  // not with update
 	Keys          []string    `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`                                        // see SubmitJobRequest.keys
 	Restarts      bool        `protobuf:"varint,402,opt,name=restarts,proto3" json:"restarts,omitempty"`                               // see SubmitJobRequest.restart
+	// True if the job's first run starts with a backtest. With update, true if an unfinished backtest
+	// goes on.
+	Backtests     bool `protobuf:"varint,412,opt,name=backtests,proto3" json:"backtests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15004,6 +15043,13 @@ func (x *SubmitJob) GetKeys() []string {
 func (x *SubmitJob) GetRestarts() bool {
 	if x != nil {
 		return x.Restarts
+	}
+	return false
+}
+
+func (x *SubmitJob) GetBacktests() bool {
+	if x != nil {
+		return x.Backtests
 	}
 	return false
 }
@@ -17306,7 +17352,9 @@ type ControlJob struct {
 	Plan      *RunPlan         `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`
 	Extension *SchemaExtension `protobuf:"bytes,210,opt,name=extension,proto3" json:"extension,omitempty"` // for the action "extend", which also has time_ms and term
 	// For the action "routine", which also has time_ms. For "again", it renews the start times.
-	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
+	Routine *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
+	// For the action "backtested", which also has term; absent if the backtest has no result.
+	Backtest      *Backtest `protobuf:"bytes,330,opt,name=backtest,proto3" json:"backtest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17414,6 +17462,13 @@ func (x *ControlJob) GetExtension() *SchemaExtension {
 func (x *ControlJob) GetRoutine() *JobRoutine {
 	if x != nil {
 		return x.Routine
+	}
+	return nil
+}
+
+func (x *ControlJob) GetBacktest() *Backtest {
+	if x != nil {
+		return x.Backtest
 	}
 	return nil
 }
@@ -21738,7 +21793,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xbb\b\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xd7\b\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -21782,7 +21837,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"scorecards\x18W \x01(\bR\n" +
 	"scorecards\x123\n" +
 	"\bstatuses\x18_ \x01(\v2\x17.choir.v1.LabelStatusesR\bstatuses\x12\x1a\n" +
-	"\brestarts\x18` \x01(\x04R\brestarts\"\xe3\x01\n" +
+	"\brestarts\x18` \x01(\x04R\brestarts\x12\x1a\n" +
+	"\bbacktest\x18j \x01(\bR\bbacktest\"\xe3\x01\n" +
 	"\rLabelStatuses\x12\x17\n" +
 	"\anone_of\x18\x01 \x03(\tR\x06noneOf\x12\x18\n" +
 	"\apending\x18\x02 \x03(\tR\apending\x12Z\n" +
@@ -22046,7 +22102,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tscorecard\x18\t \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\x12\x14\n" +
 	"\x05first\x18\n" +
 	" \x01(\bR\x05first\x12\x16\n" +
-	"\x06totals\x18\v \x01(\bR\x06totals\"\xf2\x01\n" +
+	"\x06totals\x18\v \x01(\bR\x06totals\"\xb4\x02\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
@@ -22055,7 +22111,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04from\x18\x05 \x01(\tR\x04from\x12\x18\n" +
 	"\averdict\x18\x06 \x01(\tR\averdict\x12+\n" +
 	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
-	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\"f\n" +
+	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\x12%\n" +
+	"\x0eoffset_removed\x18\x12 \x01(\bR\roffsetRemoved\x12\x19\n" +
+	"\bon_nodes\x18\x13 \x01(\bR\aonNodes\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +
@@ -22303,7 +22361,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xef\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x97\x04\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -22320,7 +22378,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x17\n" +
 	"\x06unmask\x18\x91\x03 \x01(\bR\x06unmask\x12\x19\n" +
-	"\arestart\x18\x92\x03 \x01(\bR\arestart\"\x86\x01\n" +
+	"\arestart\x18\x92\x03 \x01(\bR\arestart\x12&\n" +
+	"\x0ewants_backtest\x18\x9c\x03 \x01(\bR\rwantsBacktest\"\x86\x01\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -22728,7 +22787,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"(\n" +
 	"\rExpireDevices\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xfa\x03\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\x99\x04\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -22744,7 +22803,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12/\n" +
 	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12\x13\n" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x1b\n" +
-	"\brestarts\x18\x92\x03 \x01(\bR\brestarts\"^\n" +
+	"\brestarts\x18\x92\x03 \x01(\bR\brestarts\x12\x1d\n" +
+	"\tbacktests\x18\x9c\x03 \x01(\bR\tbacktests\"^\n" +
 	"\n" +
 	"JobRoutine\x12\x0e\n" +
 	"\x02at\x18\x01 \x01(\tR\x02at\x12#\n" +
@@ -22944,7 +23004,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"SignRoster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x85\x03\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xb6\x03\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -22958,7 +23018,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
 	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\x128\n" +
 	"\textension\x18\xd2\x01 \x01(\v2\x19.choir.v1.SchemaExtensionR\textension\x12/\n" +
-	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\"\xb4\x01\n" +
+	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\x12/\n" +
+	"\bbacktest\x18\xca\x02 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"\xb4\x01\n" +
 	"\x0fSchemaExtension\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\fR\brevision\x12\x16\n" +
 	"\x06schema\x18\x02 \x01(\fR\x06schema\x12\x1f\n" +
@@ -23958,175 +24019,176 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	245, // 254: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
 	212, // 255: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
 	181, // 256: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	213, // 257: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 258: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	216, // 259: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	216, // 260: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	234, // 261: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	233, // 262: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	235, // 263: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	274, // 264: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 265: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	239, // 266: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	236, // 267: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	275, // 268: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	244, // 269: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	244, // 270: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	247, // 271: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	249, // 272: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	248, // 273: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	248, // 274: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	250, // 275: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	256, // 276: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	257, // 277: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	254, // 278: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	259, // 279: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	258, // 280: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	264, // 281: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	267, // 282: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	262, // 283: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	263, // 284: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	82,  // 285: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	82,  // 286: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	265, // 287: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	266, // 288: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	80,  // 289: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	82,  // 290: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	79,  // 291: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	82,  // 292: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 293: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 294: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 295: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 296: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 297: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	62,  // 298: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	65,  // 299: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	69,  // 300: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	72,  // 301: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	55,  // 302: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	89,  // 303: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	91,  // 304: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	94,  // 305: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	96,  // 306: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	103, // 307: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	105, // 308: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	107, // 309: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	110, // 310: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	114, // 311: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	118, // 312: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	120, // 313: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	122, // 314: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	112, // 315: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	124, // 316: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	126, // 317: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	135, // 318: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	137, // 319: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	141, // 320: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	141, // 321: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	72,  // 322: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	69,  // 323: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	148, // 324: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	151, // 325: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	128, // 326: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	130, // 327: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	240, // 328: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	134, // 329: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	133, // 330: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	132, // 331: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	70,  // 332: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	152, // 333: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	154, // 334: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	229, // 335: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	231, // 336: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	237, // 337: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 338: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 339: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 340: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 341: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	204, // 342: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 343: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	241, // 344: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 345: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 346: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 347: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	47,  // 348: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	156, // 349: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	70,  // 350: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	69,  // 351: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	158, // 352: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	164, // 353: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	166, // 354: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	57,  // 355: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	260, // 356: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 357: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 358: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 359: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 360: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 361: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	64,  // 362: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	66,  // 363: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	70,  // 364: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	73,  // 365: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	56,  // 366: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	90,  // 367: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	92,  // 368: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	95,  // 369: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	97,  // 370: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	104, // 371: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	106, // 372: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	108, // 373: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	111, // 374: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	115, // 375: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	119, // 376: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	121, // 377: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	123, // 378: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	113, // 379: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	125, // 380: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	127, // 381: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	136, // 382: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	138, // 383: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	142, // 384: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	142, // 385: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	73,  // 386: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	70,  // 387: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	149, // 388: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	70,  // 389: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	129, // 390: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	131, // 391: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	70,  // 392: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	73,  // 393: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	73,  // 394: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	138, // 395: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 396: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	153, // 397: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	155, // 398: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	230, // 399: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	232, // 400: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	238, // 401: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 402: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 403: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 404: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 405: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	205, // 406: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 407: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	242, // 408: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 409: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 410: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 411: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	48,  // 412: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	157, // 413: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	71,  // 414: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	70,  // 415: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	160, // 416: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	165, // 417: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	167, // 418: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	58,  // 419: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	261, // 420: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	357, // [357:421] is the sub-list for method output_type
-	293, // [293:357] is the sub-list for method input_type
-	293, // [293:293] is the sub-list for extension type_name
-	293, // [293:293] is the sub-list for extension extendee
-	0,   // [0:293] is the sub-list for field type_name
+	81,  // 257: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
+	213, // 258: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 259: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	216, // 260: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	216, // 261: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	234, // 262: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	233, // 263: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	235, // 264: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	274, // 265: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 266: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	239, // 267: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	236, // 268: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	275, // 269: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	244, // 270: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	244, // 271: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	247, // 272: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	249, // 273: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	248, // 274: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	248, // 275: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	250, // 276: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	256, // 277: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	257, // 278: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	254, // 279: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	259, // 280: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	258, // 281: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	264, // 282: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	267, // 283: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	262, // 284: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	263, // 285: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	82,  // 286: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	82,  // 287: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	265, // 288: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	266, // 289: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	80,  // 290: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	82,  // 291: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	79,  // 292: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	82,  // 293: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 294: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 295: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 296: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 297: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 298: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	62,  // 299: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	65,  // 300: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	69,  // 301: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	72,  // 302: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	55,  // 303: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	89,  // 304: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	91,  // 305: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	94,  // 306: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	96,  // 307: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	103, // 308: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	105, // 309: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	107, // 310: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	110, // 311: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	114, // 312: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	118, // 313: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	120, // 314: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	122, // 315: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	112, // 316: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	124, // 317: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	126, // 318: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	135, // 319: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	137, // 320: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	141, // 321: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	141, // 322: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	72,  // 323: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	69,  // 324: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	148, // 325: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	151, // 326: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	128, // 327: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	130, // 328: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	240, // 329: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	134, // 330: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	133, // 331: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	132, // 332: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	70,  // 333: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	152, // 334: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	154, // 335: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	229, // 336: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	231, // 337: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	237, // 338: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 339: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 340: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 341: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 342: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	204, // 343: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 344: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	241, // 345: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 346: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 347: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 348: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	47,  // 349: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	156, // 350: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	70,  // 351: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	69,  // 352: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	158, // 353: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	164, // 354: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	166, // 355: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	57,  // 356: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	260, // 357: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 358: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 359: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 360: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 361: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 362: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	64,  // 363: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	66,  // 364: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	70,  // 365: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	73,  // 366: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	56,  // 367: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	90,  // 368: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	92,  // 369: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	95,  // 370: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	97,  // 371: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	104, // 372: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	106, // 373: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	108, // 374: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	111, // 375: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	115, // 376: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	119, // 377: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	121, // 378: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	123, // 379: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	113, // 380: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	125, // 381: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	127, // 382: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	136, // 383: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	138, // 384: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	142, // 385: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	142, // 386: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	73,  // 387: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	70,  // 388: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	149, // 389: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	70,  // 390: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	129, // 391: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	131, // 392: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	70,  // 393: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	73,  // 394: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	73,  // 395: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	138, // 396: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 397: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	153, // 398: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	155, // 399: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	230, // 400: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	232, // 401: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	238, // 402: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 403: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 404: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 405: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 406: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	205, // 407: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 408: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	242, // 409: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 410: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 411: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 412: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	48,  // 413: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	157, // 414: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	71,  // 415: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	70,  // 416: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	160, // 417: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	165, // 418: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	167, // 419: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	58,  // 420: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	261, // 421: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	358, // [358:422] is the sub-list for method output_type
+	294, // [294:358] is the sub-list for method input_type
+	294, // [294:294] is the sub-list for extension type_name
+	294, // [294:294] is the sub-list for extension extendee
+	0,   // [0:294] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
