@@ -25,7 +25,7 @@ func (c *Coordinator) addSchemaFit(
 	if misfit == nil {
 		return
 	}
-	misfit.Baskets, misfit.Proposed = j.Declared().Family.Baskets, proposed && refusal == ""
+	misfit.Baskets, misfit.Proposed = j.Declared().Family.UsesLog, proposed && refusal == ""
 	var table string
 	if reads, err := state.Reads(spec); err == nil {
 		table = reads.Table

@@ -14,7 +14,7 @@ import (
 // If the label is a text, the trainer scores each row, and the only metric is its loss per token.
 // The initial model's loss is the baseline.
 
-func (t *trial) hasTextLabel() bool { return t.data != nil && schemas.HasTextLabel(t.data.Schema) }
+func (t *trial) hasTextLabel() bool { return t.data != nil && t.data.Schema.Problem() == schemas.Texts }
 
 // loadIfTextLabel reads the data if it has a text label, which decides a trainer's defaults. Run
 // reports data that cannot be read.

@@ -159,7 +159,7 @@ func (t *trial) makeFeatures() error {
 	if err != nil {
 		return err
 	}
-	if s := t.data.Schema; s != nil && s.Baskets && t.exp.Own.Data == nil {
+	if t.data.Schema.Problem().UsesLog() && t.exp.Own.Data == nil {
 		t.result.Notes = append(t.result.Notes, sequenceNote)
 	}
 	if note := jobspec.UnusedColumnsNote(view); note != "" {

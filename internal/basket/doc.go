@@ -12,7 +12,7 @@
 //	r.Tune()
 //	items, scores := r.Recommend(basket.Query{Customer: id, K: 10})
 //
-// An event log (see schemas.IsEventLog) uses the same types. Its order matters: the model counts
+// An event log (see schemas.Events) uses the same types. Its order matters: the model counts
 // which items follow each other, and a recommendation predicts a visitor's next view or purchase.
 // The files events*.go hold what differs.
 //

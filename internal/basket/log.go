@@ -30,7 +30,7 @@ type Log struct {
 func NewLog(model *schemas.Schema) *Log {
 	l := &Log{Items: newItems(model.LabelColumn()), customers: timeline.New[line](),
 		receipts: schemas.HasReceipts(model)}
-	if schemas.IsEventLog(model) {
+	if model.Problem() == schemas.Events {
 		l.events = newEventLog()
 	}
 	return l

@@ -4,15 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
-)
-
-// These take the place of the label's kind for the recommenders of a purchase log and of an event
-// log, whose metrics differ from those of other recommenders. See task.ByKind.
-const (
-	Kind      schemas.Kind = "basket"
-	EventKind schemas.Kind = "event"
 )
 
 // These constants index the Sums of a basket recommender's evaluation. SumNew and SumShort count

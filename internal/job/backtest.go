@@ -44,7 +44,7 @@ func InputsDigest(s *schemas.Schema) string {
 				c.Part, c.Since, c.Duration}, slices.Sorted(slices.Values(c.OneOf)), c.Filled))
 		}
 	}
-	if s.Baskets {
+	if s.Problem().UsesLog() {
 		columns = append(columns, "baskets")
 	}
 	if s.History != nil {
@@ -52,7 +52,7 @@ func InputsDigest(s *schemas.Schema) string {
 		columns = append(columns, fmt.Sprint("history ", horizon, step))
 	}
 	h := s.History
-	if schemas.HasTotals(s) {
+	if s.Problem() == schemas.Totals {
 		columns = append(columns,
 			fmt.Sprintf("totals %q %q", h.By[0], slices.Sorted(slices.Values(h.Plans))))
 	}

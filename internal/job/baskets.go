@@ -12,7 +12,7 @@ import (
 // settings.
 func (d *Description) completeBaskets(b Basis) {
 	switch {
-	case schemas.IsEventLog(b.Schema) && (d.Recommend == "" || d.Recommend == model.RecommendBaskets):
+	case b.Schema.Problem() == schemas.Events && (d.Recommend == "" || d.Recommend == model.RecommendBaskets):
 		d.Recommend = model.RecommendEvents
 	case d.defaultsToBaskets(b):
 		d.Recommend = model.RecommendBaskets
@@ -39,9 +39,9 @@ func readsLog(recommend string) bool {
 func (d *Description) defaultsToBaskets(b Basis) bool {
 	sequence := b.Sequences || d.needsSequenceModel()
 	if b.Start != nil {
-		return !sequence && family.Part(b.Start.Family(b.Start.Architecture)).Baskets
+		return !sequence && family.Part(b.Start.Family(b.Start.Architecture)).UsesLog
 	}
-	return !sequence && d.Start == "" && b.Schema != nil && b.Schema.Baskets
+	return !sequence && d.Start == "" && b.Schema.Problem().UsesLog()
 }
 
 // needsSequenceModel reports whether the job has a setting that the basket recommender rejects.

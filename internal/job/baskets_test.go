@@ -37,7 +37,7 @@ func TestBasketsAreTheDefaultOnlyWhereTheyWork(t *testing.T) {
 		d, b := Defaults(), Basis{Schema: schema}
 		c.set(&d, &b)
 		d = d.Complete(b)
-		if d.FamilyPart().Baskets != c.baskets || d.Repeats != c.baskets ||
+		if d.FamilyPart().UsesLog != c.baskets || d.Repeats != c.baskets ||
 			d.Personalises() != c.baskets || c.baskets && d.Rounds != 2 {
 			t.Errorf("%s: recommend %q, repeats %v, personalise %v, %d rounds; want baskets: %v", name,
 				d.Recommend, d.Repeats, d.Personalises(), d.Rounds, c.baskets)

@@ -105,7 +105,7 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 		l = lengthFor(b.Schema, d.Privacy)
 	}
 	d.inherit(b.Start)
-	if schemas.HasTextLabel(b.Schema) {
+	if b.Schema.Problem() == schemas.Texts {
 		return d.completeForTexts()
 	}
 	if b.Schema != nil && b.Start != nil && isImported(b.Start) {

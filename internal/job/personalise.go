@@ -46,7 +46,7 @@ func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 // CheckPersonalisable returns an error if the job enables personal models for a kind of model or
 // schema that does not support them.
 func (d *Description) CheckPersonalisable(schema *schemas.Schema) error {
-	if d.Personalises() && !d.FamilyPart().Baskets &&
+	if d.Personalises() && !d.FamilyPart().UsesLog &&
 		(!personal.SupportsSchema(schema) || !d.FamilyPart().Has(capability.Native)) {
 		return setting.Errorf("personalise", " is true, but personal models are supported only for "+
 			"networks and trees on tables with a boolean, category or numeric label; remove it")

@@ -114,7 +114,7 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 		return s, nil
 	}
 	s.Schema = schema.Encode()
-	if d.Duration == nil && schemas.HasTextLabel(schema) {
+	if d.Duration == nil && schema.Problem() == schemas.Texts {
 		s.DurationMs = uint64(textDuration.Milliseconds())
 	}
 	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.DefaultStudentRate {

@@ -194,7 +194,7 @@ func (k *Collector) updates(
 			// If nodes send counts, such as tree histograms, an update does not store the weight
 			// that the node announced. Derive that weight from the update's number of rows.
 			// Basket counts lack that number, and their sum does not depend on the weight.
-			if job.Declared.Family.Baskets && round.Tally != nil {
+			if job.Declared.Family.UsesLog && round.Tally != nil {
 				own = round.SetPublicWeight(&p.Update, r.fixed.Unit, r.fixed.Unit < fedavg.MaxWeight)
 			} else if round.Tally != nil {
 				own = round.SetCoarseWeight(&p.Update)

@@ -162,7 +162,7 @@ func (r *Release) checkHistory(values map[string]any, w *predictor.Warnings) err
 	}
 	switch {
 	case absent == nil:
-	case given || schemas.IsForecast(r.model.Schema):
+	case given || r.model.Schema.Problem().IsForecast():
 		return fmt.Errorf("history: the inputs lack %s; pass all history features, with an empty "+
 			"value for any that is unknown, or predict with a node", strings.Join(absent, ", "))
 	default:

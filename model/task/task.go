@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/model"
@@ -92,7 +91,7 @@ func OfModel(m *model.Model) (Task, error) {
 		return t, nil
 	case nextItemTask:
 		// A basket recommender's input lists the items to find others for, and never repeats them.
-		t.repeats = m.Network.Repeats() && !family.Part(m.Network.Family()).Baskets
+		t.repeats = m.Network.Repeats() && !m.Problem().UsesLog()
 		return t, nil
 	}
 	return t, err
@@ -127,8 +126,8 @@ func LabelKind(schema []byte) schemas.Kind {
 // existing evaluation sums and compute metrics from them. For an unknown kind, it returns the task
 // for a boolean label.
 func ByKind(kind schemas.Kind) Task {
-	if kind == basket.Kind || kind == basket.EventKind {
-		return basketTask{events: kind == basket.EventKind}
+	if problem, ok := kind.LogProblem(); ok {
+		return basketTask{events: problem == schemas.Events}
 	}
 	if k, ok := tasks[kind]; ok {
 		return k.sums

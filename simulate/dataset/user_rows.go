@@ -26,7 +26,7 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, setting.At("schema", err)
 	}
-	if schemas.IsEventLog(schema) {
+	if schema.Problem() == schemas.Events {
 		return nil, setting.At("schema", errors.New("the schema describes an event log, whose "+
 			"recommender needs a node's whole log; use choir try or choir simulate replay"))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/metricfmt"
@@ -17,7 +18,7 @@ import (
 func basketWorld(n int, o basket.Outcome) *world {
 	w, sum := newWorld(), basket.Sum(slices.Repeat([]basket.Outcome{o}, n))
 	r := &w.State.Releases["buy"][1]
-	r.Label = basket.Kind
+	r.Label = schemas.Baskets.TaskKind(schemas.ID)
 	r.Variants[0].Evaluation = state.Evaluation{Nodes: 6, Examples: sum.Examples, Sums: sum.Sums}
 	protect(w.job, `{"recommend": "baskets"}`)
 	return w
@@ -88,7 +89,7 @@ func TestEventMetrics(t *testing.T) {
 	o := basketOutcome(.3, .28, .08)
 	o.Next = true
 	w := basketWorld(900, o)
-	w.State.Releases["buy"][1].Label = basket.EventKind
+	w.State.Releases["buy"][1].Label = schemas.Events.TaskKind(schemas.ID)
 	// Only the first two nodes report on events. The others still serve a model of baskets.
 	for i, n := range w.Nodes {
 		m := n.Condition.Models[0]

@@ -147,7 +147,7 @@ func describeUncovered(j *state.Job) string {
 	for _, n := range r.Rows {
 		rows += n
 	}
-	if j.Declared().Family.Baskets {
+	if j.Declared().Family.UsesLog {
 		if r.LeftOutRows < max(minUncoveredRows, rows/newItemsOneIn) {
 			return ""
 		}

@@ -42,7 +42,7 @@ func (a *assessor) checkMasked(v *modelView) {
 	round, e := lastEvaluation(j, v.release)
 	// A round that makes a release drops the sums that hold a recommender's baselines. Only that
 	// release keeps them.
-	if v.release.IsBaskets() && e.Sums == nil {
+	if v.release.Log() != nil && e.Sums == nil {
 		own, t := v.release.Variants[0].Evaluation, v.release.Task()
 		if own.Examples != e.Examples || !slices.Equal(own.Figures(t), e.Figures(t)) {
 			return

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/basket"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/privacy/audit"
@@ -103,7 +103,7 @@ func TestARecommenderShowsNoRunWhoseBaselinesWereDropped(t *testing.T) {
 	w := newWorld()
 	protect(w.job, masked)
 	w.maskedRelease(850_000, day)
-	w.State.Releases["buy"][2].Label = basket.Kind
+	w.State.Releases["buy"][2].Label = schemas.Baskets.TaskKind(schemas.ID)
 	w.maskedRun("abc", 830_000, 900) // it has no sums
 	if m := w.assess().Overview.Models[0]; m.Live != nil {
 		t.Errorf("metric %v, baselines %v", m.Live, m.LiveBaselines)

@@ -69,8 +69,8 @@ func (rs *Rounds) baseline(
 	// the other does not. They would be evaluated on different purchases. The same holds if only one
 	// of them predicts baskets or events.
 	if p.Network.Repeats() != m.Network.Repeats() ||
-		p.Declared.Family.Baskets != family.Part(m.Network.Family()).Baskets ||
-		schemas.IsEventLog(p.Schema) != schemas.IsEventLog(m.Schema) {
+		p.Declared.Family.UsesLog != m.Problem().UsesLog() ||
+		(p.Schema.Problem() == schemas.Events) != (m.Schema.Problem() == schemas.Events) {
 		b.Comparable = false
 	}
 	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {

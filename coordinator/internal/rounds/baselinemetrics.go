@@ -23,13 +23,13 @@ func (rs *Rounds) planBaselines(plan *choirv1.OpenRound) {
 		return
 	}
 	p, err := rs.ParsedJob(j)
-	if err == nil && schemas.HasTextLabel(p.Schema) {
+	if err == nil && p.Schema.Problem() == schemas.Texts {
 		untuned := jobspec.Untuned(p.spec)
 		plan.BaselineCounts = untuned != nil && s.RecallOf(state.Digest(untuned)) == nil
 		return
 	}
 	plan.Scorecards = j.Declared().AllowsScorecards()
-	plan.BaselineCounts = err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.Baskets
+	plan.BaselineCounts = err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.UsesLog
 }
 
 // addBaselines records the baseline's metrics in the evaluation of each float32 candidate.

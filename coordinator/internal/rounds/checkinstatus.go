@@ -81,7 +81,7 @@ func FleetWarnings(s *state.State, j *state.Job) (warnings []string) {
 	// A device evaluates one basket, or a tenth of its rows.
 	const typicalRows = 3
 	rows := typicalRows * devices
-	if d.Family.Baskets {
+	if d.Family.UsesLog {
 		rows = devices
 	}
 	if d.NodesEvaluate && jobspec.Publishes(spec) && rows < int(spec.MinimumValidationRows) {

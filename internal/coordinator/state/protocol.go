@@ -506,7 +506,7 @@ func hasNewKeys(b []byte, into any) bool {
 	return d.Decode(into) != nil
 }
 
-// hasTotals is schemas.HasTotals for an encoded schema.
+// hasTotals reports whether the problem of an encoded schema is schemas.Totals.
 func hasTotals(schema []byte) bool {
 	var s struct{ History struct{ Totals bool } }
 	return bytes.Contains(schema, []byte(`"totals"`)) && json.Unmarshal(schema, &s) == nil &&

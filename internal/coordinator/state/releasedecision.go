@@ -94,7 +94,7 @@ func (j *Job) whyNotByReview(
 	labelTask := j.task()
 	metricsText := compareMetrics(labelTask, served, own)
 	margin := j.Plan.Margin
-	if j.Declared().Family.Baskets {
+	if j.Declared().Family.UsesLog {
 		margin = basketMargin
 	}
 	switch nodes := int64(m.Nodes); {

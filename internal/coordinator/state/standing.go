@@ -27,7 +27,7 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 func (r *Release) validationStanding(hasSchema bool) *choirv1.Standing {
 	e, out := r.Variants[0].Evaluation, &choirv1.Standing{}
 	why := baseline.WhyUnknown(r.MadeUp)
-	if r.IsBaskets() && e.Examples > 0 {
+	if r.Log() != nil && e.Examples > 0 {
 		out.Metric, out.Baseline, why = scorecard.CompareBaskets(e.Examples, e.Sums)
 		out.Baskets = &choirv1.EvaluationSum{Examples: e.Examples, Sums: e.Sums}
 	} else if !r.MadeUp && e.primaryMetric(r.Task()) != task.Unknown {
@@ -62,9 +62,6 @@ func (s *State) isFirstWithBacktest(r Release) bool {
 	}
 	return false
 }
-
-// IsBaskets reports whether the release is a basket recommender, of purchases or of events.
-func (r *Release) IsBaskets() bool { return r.Log() != nil }
 
 // Log returns the kind of log that a basket recommender predicts from, and nil for other models.
 func (r *Release) Log() *scorecard.Log { return scorecard.LogOfKind(r.Label) }

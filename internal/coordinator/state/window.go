@@ -11,7 +11,7 @@ import (
 // measure the age of their baskets from it.
 func (j *Job) dayOf(c *choirv1.OpenRound) (int64, error) {
 	d, day := j.Declared(), c.TimeMs/(24*3600e3)
-	if d.BoundedCounts && d.Family.Baskets {
+	if d.BoundedCounts && d.Family.UsesLog {
 		return max(day, 1), checkTime(c.TimeMs)
 	}
 	if d.Privacy.Window == 0 {

@@ -176,7 +176,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 			body.Rows[i].Figures = append(row.Figures, meanRatio(row.Evaluation))
 		}
 	}
-	if rel.IsBaskets() {
+	if rel.Log() != nil {
 		body.Basis = rollout.DescribeNewest(rel.Log().Newest())
 	} else if rel.MadeUp {
 		body.Caveat = "These " + metricfmt.SyntheticNote

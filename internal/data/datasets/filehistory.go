@@ -37,7 +37,7 @@ func (h *FileHistory) Fill(
 	if nodes == nil {
 		nodes = make([]string, len(rows))
 	}
-	if schemas.HasTotals(s) {
+	if s.Problem() == schemas.Totals {
 		h.fillTotals(s, rows, nodes)
 		return Unlabelled(s), nil
 	}

@@ -15,7 +15,7 @@ import (
 // ForLines returns the schema with which to read a file for FileHistory. With totals, its label has
 // no limits, because the job's range applies to sums: a return must subtract.
 func ForLines(job *schemas.Schema) *schemas.Schema {
-	if !schemas.HasTotals(job) {
+	if job.Problem() != schemas.Totals {
 		return job
 	}
 	s := *job
@@ -26,7 +26,7 @@ func ForLines(job *schemas.Schema) *schemas.Schema {
 
 // AreLines reports whether a file's rows become examples only through FileHistory.Sum.
 func AreLines(s *schemas.Schema, rows []schemas.Row) bool {
-	return schemas.HasTotals(s) && len(rows) > 0 && LackHistory(s, rows)
+	return s.Problem() == schemas.Totals && len(rows) > 0 && LackHistory(s, rows)
 }
 
 // Sum takes the place of Fill if AreLines is true. It returns the totals of the file's own steps,

@@ -315,7 +315,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	switch {
 	case known:
 		return x, nil
-	case schemas.IsMissingWord(text) && c.Name == g.schema.Label && schemas.IsEventLog(g.schema):
+	case schemas.IsMissingWord(text) && c.Name == g.schema.Label && g.schema.Problem() == schemas.Events:
 		return math.NaN(), nil
 	case schemas.IsMissingWord(text) && c.Name == g.schema.Label:
 		return math.NaN(), checkNoOutcome(c, text)

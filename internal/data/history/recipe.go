@@ -30,7 +30,7 @@ type timing struct {
 
 func timingOf(s *schemas.Schema) timing {
 	delay := schemas.LabelDelay(s)
-	if !schemas.IsForecast(s) {
+	if !s.Problem().IsForecast() {
 		return timing{step: day, rowAge: 1, labelAge: max(int64(delay/time.Second), 1)}
 	}
 	horizon, step := schemas.HorizonAndStep(s.History)

@@ -169,7 +169,7 @@ func TestSalesWithoutAQuantityAreCounted(t *testing.T) {
 		})
 		for _, files := range [][]string{{text}, {text, text}} {
 			s := draftForecast(t, "", files...)
-			if s.Label != want || s.LabelColumn().Count != (want == "count") || !schemas.HasTotals(s) {
+			if s.Label != want || s.LabelColumn().Count != (want == "count") || s.Problem() != schemas.Totals {
 				t.Errorf("%q in %d files: %s", header, len(files), s.Encode())
 			}
 		}

@@ -254,7 +254,7 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 	d.numbers = slices.DeleteFunc(c.rankNumbers(d.Schema),
 		func(name string) bool { return h.Totals || h.Horizon != "" && !c.column(name).all.kept })
 	d.Schema.History, h.Number = h, cmp.Or(d.numbers...)
-	if schemas.IsForecast(d.Schema) && d.Schema.LabelColumn().Max > 1 {
+	if d.Schema.Problem().IsForecast() && d.Schema.LabelColumn().Max > 1 {
 		d.Schema.Columns = slices.Clone(d.Schema.Columns)
 		d.Schema.LabelColumn().Max *= forecastHeadroom
 	}

@@ -194,7 +194,7 @@ func (m *merger) mergeSettings() {
 		case m.find(s.Label) != m.find(out.Label):
 			m.conflict("the label is %s in %s, but %s in %s; draft again with the same --label, or list "+
 				"one name under the other's aliases", out.Label, first.Name, s.Label, d.Name)
-		case schemas.IsEventLog(s) != schemas.IsEventLog(first.Schema):
+		case (s.Problem() == schemas.Events) != (first.Schema.Problem() == schemas.Events):
 			m.conflict("only one of %s and %s is an event log; draft again with the same --session, "+
 				"--event and --search", first.Name, d.Name)
 		case s.Baskets != out.Baskets:

@@ -9,7 +9,7 @@ import (
 // mergeTotals gives the history totals and plans if any draft has totals. Columns come first.
 func (m *merger) mergeTotals() {
 	summed := slices.DeleteFunc(slices.Clone(m.drafts),
-		func(d Source) bool { return !schemas.HasTotals(d.Schema) })
+		func(d Source) bool { return d.Schema.Problem() != schemas.Totals })
 	if len(summed) == 0 || m.out.History == nil {
 		return
 	}
@@ -35,8 +35,8 @@ func (m *merger) mergeTotals() {
 	*m.out = s
 	for _, d := range m.drafts {
 		switch {
-		case !schemas.IsForecast(d.Schema): // it says nothing about absent steps
-		case !schemas.HasTotals(d.Schema):
+		case !d.Schema.Problem().IsForecast(): // it says nothing about absent steps
+		case d.Schema.Problem() != schemas.Totals:
 			m.conflict("a step without rows counts as 0 in %s, but as unknown in %s; draft again with the "+
 				"same --step", summed[0].Name, d.Name)
 		case m.History == nil && !m.isSeriesOf(d, h.By[0]):

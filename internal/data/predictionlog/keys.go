@@ -106,7 +106,7 @@ type EqualLines map[Key]int
 // it is 0. An entry without a record keeps the key 0.
 func (b *Batch) SetKeys(seen EqualLines, bound Key) {
 	filing := NewFiling(b.Table)
-	totals := schemas.HasTotals(b.Schema)
+	totals := b.Schema.Problem() == schemas.Totals
 	kept := 0
 	for i, row := range b.Rows {
 		e := &b.Entries[i]

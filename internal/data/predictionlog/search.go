@@ -17,7 +17,7 @@ func (m *Matcher) Requests(l Log, prefix string, wanted func(record Key) bool) m
 	all := map[Key][]Request{}
 	for _, p := range l.Periods(prefix) {
 		release := m.releaseOf(l, p)
-		if schemas.HasTotals(release) {
+		if release.Problem() == schemas.Totals {
 			continue // such forecasts belong to no row
 		}
 		_ = l.Each(p.Prefix(), func(h *Header, e *Entry) {

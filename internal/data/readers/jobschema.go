@@ -31,7 +31,7 @@ func (f Format) readForJob(
 		// Nor is a row that waits for its label, because it is an event of the history.
 		waiting := job.History != nil && math.IsNaN(row[job.LabelPlace()])
 		valid := terms.Into(confined, row)
-		if !valid && schemas.IsEventLog(job) { // a search needs no item
+		if !valid && job.Problem() == schemas.Events { // a search needs no item
 			valid = schemas.EventPlaces(job).HasAction(confined)
 		}
 		if !valid && !p.Unlabelled && !waiting {

@@ -47,7 +47,7 @@ func (l *Layout) assignRoles() {
 			l.timeAt = c.from
 		case c.Session:
 			l.sessionAt = c.from
-		case c.Quantity, schemas.HasTotals(l.schema) && c.Name == l.schema.Label:
+		case c.Quantity, c.Name == l.schema.Label && l.schema.Problem() == schemas.Totals:
 			l.quantityAt = c.from
 		}
 		l.hasItem = l.hasItem || c.role == item
@@ -58,7 +58,7 @@ func (l *Layout) assignRoles() {
 
 func (l *Layout) roleOf(c *schemas.Column) role {
 	s := l.schema
-	totals := schemas.HasTotals(s)
+	totals := s.Problem() == schemas.Totals
 	switch {
 	case schemas.Gathered(c):
 		return history

@@ -96,7 +96,7 @@ type Layout struct {
 
 // NewLayout returns the layout of a table's schema.
 func NewLayout(s *schemas.Schema) *Layout {
-	l := &Layout{schema: s, events: schemas.IsEventLog(s), keys: schemas.NewKeys(s),
+	l := &Layout{schema: s, events: s.Problem() == schemas.Events, keys: schemas.NewKeys(s),
 		zone: series.Zone(s.Zone()), timeAt: -1, quantityAt: -1, sessionAt: -1}
 	if HasOrderNumber(s) {
 		l.orders = schemas.GroupKeys(s)

@@ -67,7 +67,7 @@ func (s *Schema) checkBaskets() error {
 			quantities++
 		}
 		switch {
-		case c.Quantity && !s.Baskets, c.Cancelled && !s.Baskets && !HasTotals(s):
+		case c.Quantity && !s.Baskets, c.Cancelled && !s.Baskets && !s.hasTotals():
 			return columnError(i, fmt.Errorf("column %s: quantity and cancelled require baskets: true, "+
 				"or for cancelled a history with totals", c.Name))
 		case c.qualifiesPurchase() && c.Required:

@@ -17,7 +17,7 @@ import (
 // log cannot become an event log, because its rows would no longer count as purchases.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
-		!slices.Equal(s.Image, older.Image) || IsEventLog(s) != IsEventLog(older) {
+		!slices.Equal(s.Image, older.Image) || (s.Problem() == Events) != (older.Problem() == Events) {
 		return false
 	}
 	places := older.columnsByName()
@@ -209,7 +209,8 @@ func SameInputs(a, b *Schema) bool {
 		}
 		return out
 	}
-	return a.view == b.view && IsEventLog(a) == IsEventLog(b) && own(a).Digest() == own(b).Digest()
+	return a.view == b.view && (a.Problem() == Events) == (b.Problem() == Events) &&
+		own(a).Digest() == own(b).Digest()
 }
 
 // Renumbering maps item ids between two versions of a recommender's schema. Element i of the result

@@ -14,9 +14,9 @@ import (
 // SearchWords is the number of hashed words and pairs of words that a search column stores.
 const SearchWords = 16
 
-// IsEventLog reports whether s has a session, event or search column. s may be nil.
-func IsEventLog(s *Schema) bool {
-	return s != nil && s.columnThat(func(c *Column) bool { return c.eventRoles() > 0 }) != nil
+// hasEventRoles reports whether s has a session, event or search column.
+func (s *Schema) hasEventRoles() bool {
+	return s.columnThat(func(c *Column) bool { return c.eventRoles() > 0 }) != nil
 }
 
 // SessionColumn returns the column that sets Column.Session, or nil.
@@ -121,7 +121,7 @@ func (s *Schema) checkEvents() error {
 			return columnError(i, fmt.Errorf("column %s: %w", s.Columns[i].Name, err))
 		}
 	}
-	if !IsEventLog(s) {
+	if !s.hasEventRoles() {
 		return nil
 	}
 	visitor := cmp.Or(SessionColumn(s), s.columnThat(func(c *Column) bool { return c.Owner }))
@@ -142,7 +142,7 @@ func (s *Schema) checkEventColumn(c *Column) error {
 	switch {
 	case c.Purchase != nil && !c.Event:
 		return errors.New("purchase requires event: true")
-	case (c.Quantity || c.Cancelled || c.Group) && IsEventLog(s):
+	case (c.Quantity || c.Cancelled || c.Group) && s.hasEventRoles():
 		return errors.New("an event log cannot have a group, quantity or cancelled column; list the " +
 			"column under ignore")
 	case c.eventRoles() == 0:

@@ -175,9 +175,6 @@ func (s *Schema) checkHistory() error {
 	return cmp.Or(s.checkTotals(), s.checkHistoryColumns(features))
 }
 
-// IsForecast reports whether the rows are series with a history.
-func IsForecast(s *Schema) bool { return s.History != nil && s.History.Horizon != "" }
-
 // HorizonAndStep returns the durations of a valid History. Both are 0 for events.
 func HorizonAndStep(h *History) (horizon, step time.Duration) {
 	horizon, _ = setting.ParseDuration(h.Horizon)

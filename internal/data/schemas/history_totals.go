@@ -8,13 +8,12 @@ import (
 	"time"
 )
 
-// HasTotals reports whether a schema's examples are totals per step; see History.Totals. s may be nil.
-func HasTotals(s *Schema) bool { return s != nil && s.History != nil && s.History.Totals }
+func (s *Schema) hasTotals() bool { return s.History != nil && s.History.Totals }
 
 // HasLines reports whether a schema with totals stores order lines. Rows that are totals already
 // have their time in the key.
 func HasLines(s *Schema) bool {
-	return HasTotals(s) &&
+	return s.Problem() == Totals &&
 		!slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time && c.Key })
 }
 
@@ -79,7 +78,7 @@ func (s *Schema) completeTotals() {
 // checkCount accepts a schema without a history, because a draft checks its files before it has one.
 func (s *Schema) checkCount() error {
 	for i, c := range s.Columns {
-		if c.Count && (c.Name != s.Label || c.Min > 1 || c.Max < 1 || s.History != nil && !HasTotals(s)) {
+		if c.Count && (c.Name != s.Label || c.Min > 1 || c.Max < 1 || s.History != nil && !s.hasTotals()) {
 			return columnError(i, fmt.Errorf("column %s: count requires the label of totals, with a range "+
 				"that includes 1", c.Name))
 		}

@@ -34,7 +34,7 @@ func ParseNumber(text string, x *float64) (err error) {
 // for a text.
 func (r Row) Label(s *Schema) float32 {
 	x := r[s.labelPlace()]
-	if x < 0 && HasTextLabel(s) { // a text begins with its negated length
+	if x < 0 && s.Problem() == Texts { // a text begins with its negated length
 		return 0
 	}
 	return float32(x)

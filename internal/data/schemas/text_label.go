@@ -23,14 +23,9 @@ const (
 // LanguageGuide is the page that explains text labels.
 const LanguageGuide = "docs/how-to/language-models.md"
 
-// HasTextLabel reports whether the label is a text. s may be nil.
-func HasTextLabel(s *Schema) bool {
-	return s != nil && s.label() >= 0 && s.LabelColumn().Kind == Text
-}
-
 // CheckBuiltinLabel returns an error if choir's built-in models cannot predict the label.
 func CheckBuiltinLabel(s *Schema) error {
-	if !HasTextLabel(s) {
+	if s.Problem() != Texts {
 		return nil
 	}
 	return usererr.WithHint(

@@ -20,7 +20,7 @@ type Days struct {
 
 // NewDays returns the collector for rows of a table that arrive at the given time.
 func NewDays(table *schemas.Schema, now time.Time) *Days {
-	if !schemas.HasTotals(table) {
+	if table.Problem() != schemas.Totals {
 		return nil
 	}
 	c := newCalendar(table.Zone(), table.History)

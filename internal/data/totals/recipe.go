@@ -23,7 +23,7 @@ type Recipe struct {
 
 // NewRecipe returns the recipe for a job's or model's schema, or nil if it has no totals.
 func NewRecipe(job *schemas.Schema) *Recipe {
-	if !schemas.HasTotals(job) || !schemas.HasHistoryColumns(job) {
+	if job.Problem() != schemas.Totals || !schemas.HasHistoryColumns(job) {
 		return nil
 	}
 	first := slices.IndexFunc(job.Columns, func(c schemas.Column) bool { return c.FromHistory })

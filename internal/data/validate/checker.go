@@ -32,7 +32,7 @@ type Checker struct {
 func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 	return Checker{Line: new(int), schema: s, review: cmp.Or(review, &Review{}), asIs: asIs,
 		columns: newColumns(s), row: 1, absentIn: make([]int, len(s.Columns)),
-		events: schemas.IsEventLog(s), lines: schemas.HasLines(s)}
+		events: s.Problem() == schemas.Events, lines: schemas.HasLines(s)}
 }
 
 // Review returns the Review in which the Checker stores its results. It is never nil.

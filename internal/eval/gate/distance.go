@@ -14,7 +14,7 @@ import (
 // model's (see Distance) for models with schema s. s may be nil. The result is false for
 // recommenders. Their output is a ranking of items, which their metric already measures.
 func HasDistance(s *schemas.Schema) bool {
-	return s != nil && s.LabelColumn().Kind != schemas.ID && !schemas.HasTextLabel(s)
+	return s != nil && s.LabelColumn().Kind != schemas.ID && s.Problem() != schemas.Texts
 }
 
 const (

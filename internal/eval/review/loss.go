@@ -59,7 +59,7 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 		return nil, err
 	}
 	l := &Loss{labelTask: labelTask, predictor: task.Outputs(labelTask, p), stats: m.Statistics,
-		outputs: m.Network.Outputs(), scored: schemas.HasTextLabel(m.Schema)}
+		outputs: m.Network.Outputs(), scored: m.Schema.Problem() == schemas.Texts}
 	if m.Schema.LabelColumn().Kind == schemas.Numeric {
 		l.unit = 1
 		if _, stdDev := eval.LabelScale(unit); stdDev > 0 {

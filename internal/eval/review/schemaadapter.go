@@ -27,8 +27,8 @@ func Comparable(job, older *schemas.Schema) bool {
 // when. Features of the same name then have different meanings. So do labels that are summed
 // differently.
 func HistoryRetimed(a, b *schemas.Schema) bool {
-	if schemas.HasTotals(a) != schemas.HasTotals(b) ||
-		schemas.HasTotals(a) && a.History.By[0] != b.History.By[0] {
+	if (a.Problem() == schemas.Totals) != (b.Problem() == schemas.Totals) ||
+		a.Problem() == schemas.Totals && a.History.By[0] != b.History.By[0] {
 		return true
 	}
 	if a.History == nil || b.History == nil {

@@ -35,7 +35,7 @@ func BaselinesOf(series bool) int {
 
 // IsSeries reports whether nodes have the baselines of time series for a schema.
 func IsSeries(s *schemas.Schema) bool {
-	return schemas.IsForecast(s) && s.LabelColumn().Kind == schemas.Numeric
+	return s.Problem().IsForecast() && s.LabelColumn().Kind == schemas.Numeric
 }
 
 // Name returns a short name, such as "seasonal naive". `metric` is the key of the compared metric.

@@ -101,7 +101,7 @@ func BasketSlices(s *schemas.Schema) []Slice {
 func ShownSlices(s *schemas.Schema, outcomes []basket.Outcome) []Slice {
 	e := basket.Sum(outcomes)
 	return slices.DeleteFunc(BasketSlices(s), func(part Slice) bool {
-		return schemas.IsEventLog(s) && !part.Shown(e.Examples, e.Sums)
+		return s.Problem() == schemas.Events && !part.Shown(e.Examples, e.Sums)
 	})
 }
 

@@ -11,12 +11,12 @@ import (
 
 // Log describes how the recommender of one kind of log is evaluated, and in which words.
 type Log struct {
-	Kind   schemas.Kind    // see task.ByKind
-	Unit   string          // what is predicted, in the singular
-	Rows   string          // what the log's rows are, in the plural
-	Person string          // whose history it is predicted from
-	Own    *BasketBaseline // the baseline that lists that history
-	Slices []Slice         // the first has all cases
+	Problem schemas.Problem
+	Unit    string          // what is predicted, in the singular
+	Rows    string          // what the log's rows are, in the plural
+	Person  string          // whose history it is predicted from
+	Own     *BasketBaseline // the baseline that lists that history
+	Slices  []Slice         // the first has all cases
 	// Figures lists the metrics of CombineBaskets that a table shows, with column titles.
 	Figures []task.Figure
 	// These advise on a recommender that does not beat a baseline, and on one that is below it.
@@ -24,7 +24,7 @@ type Log struct {
 }
 
 // PurchaseLog describes the prediction of a customer's next basket.
-var PurchaseLog = &Log{Kind: basket.Kind, Unit: "basket", Rows: "purchases", Person: "customer",
+var PurchaseLog = &Log{Problem: schemas.Baskets, Unit: "basket", Rows: "purchases", Person: "customer",
 	Own: BuyAgain,
 	Slices: []Slice{
 		{Key: "whole_baskets", Title: "whole baskets", Phrase: "whole baskets",
@@ -44,7 +44,7 @@ var PurchaseLog = &Log{Kind: basket.Kind, Unit: "basket", Rows: "purchases", Per
 }
 
 // EventLog describes the prediction of a visitor's next item or purchase.
-var EventLog = &Log{Kind: basket.EventKind, Unit: "event", Rows: "events", Person: "visitor",
+var EventLog = &Log{Problem: schemas.Events, Unit: "event", Rows: "events", Person: "visitor",
 	Own: RecentlyViewed,
 	Slices: []Slice{
 		{Key: "all_events", Title: "all events", Phrase: "all events",
@@ -85,14 +85,18 @@ func LogIf(events bool) *Log {
 }
 
 // LogOf returns the kind of log that a basket recommender's schema describes. s may be nil.
-func LogOf(s *schemas.Schema) *Log { return LogIf(schemas.IsEventLog(s)) }
+func LogOf(s *schemas.Schema) *Log { return LogIf(s.Problem() == schemas.Events) }
 
 // LogOfSums returns the kind of log that the totals of basket.Sum come from.
 func LogOfSums(sums []int64) *Log { return LogIf(len(sums) > basket.SumsLen) }
 
-// LogOfKind returns the log with the given Kind, or nil for any other kind of label.
+// LogOfKind returns the log for a result of schemas.Problem.TaskKind, or nil for a label's own kind.
 func LogOfKind(kind schemas.Kind) *Log {
-	return map[schemas.Kind]*Log{PurchaseLog.Kind: PurchaseLog, EventLog.Kind: EventLog}[kind]
+	problem, ok := kind.LogProblem()
+	if !ok {
+		return nil
+	}
+	return LogIf(problem == schemas.Events)
 }
 
 // LogOfFigures returns the log whose Own baseline is among the metrics, or nil.
@@ -116,7 +120,7 @@ func LogOfTask(t task.Task) *Log {
 }
 
 // Task returns the task that computes metrics from the log's totals.
-func (l *Log) Task() task.Task { return task.ByKind(l.Kind) }
+func (l *Log) Task() task.Task { return task.ByKind(l.Problem.TaskKind(schemas.ID)) }
 
 // Baselines returns all baselines of the log's recommender.
 func (l *Log) Baselines() []*BasketBaseline { return []*BasketBaseline{Popularity, l.Own} }

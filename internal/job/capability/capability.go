@@ -128,9 +128,9 @@ type Part struct {
 	// Recounts is true for a model family whose nodes send counts instead of gradients in some
 	// rounds. The function family.Recounts identifies those rounds.
 	Recounts bool
-	// Baskets is true for a model family that is trained and evaluated on a node's purchase log
-	// instead of feature vectors; see package basket.
-	Baskets bool
+	// UsesLog is true for a model family that is trained and evaluated on a node's log of purchases
+	// or events instead of feature vectors; see schemas.Problem.UsesLog.
+	UsesLog bool
 }
 
 // Has reports whether the part offers all the traits in t.

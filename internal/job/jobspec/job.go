@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/basket"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
@@ -122,7 +121,7 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 
 // checkTotals rejects devices, which must contribute each row to at most one sum.
 func checkTotals(s *schemas.Schema, settings *fedavg.Settings) error {
-	if !schemas.HasTotals(s) || settings.Population == "" {
+	if s.Problem() != schemas.Totals || settings.Population == "" {
 		return nil
 	}
 	return setting.Errorf("population", " is %.40s, which does not support totals; remove totals "+
@@ -135,7 +134,7 @@ func checkEventLog(s *schemas.Schema, settings *fedavg.Settings) error {
 	const instead = "; use privacy: {updates: masked} on nodes, or draft a purchase log with " +
 		"--baskets --session none --event none --search none"
 	switch {
-	case !schemas.IsEventLog(s):
+	case s.Problem() != schemas.Events:
 	case settings.Privacy.Protects():
 		return setting.Errorf("privacy", " sets differential privacy, which does not support an event "+
 			"log"+instead)
@@ -154,7 +153,7 @@ func checkEventLog(s *schemas.Schema, settings *fedavg.Settings) error {
 func (j Job) checkBaskets(spec *choirv1.JobSpec) error {
 	var key string
 	switch {
-	case !j.Declared.Family.Baskets:
+	case !j.Declared.Family.UsesLog:
 		return nil
 	case len(spec.Validation) > 0:
 		key = "validation"
@@ -234,7 +233,7 @@ func (j Job) ForScalars(scalars []int64, candidates int) Job {
 // AllowsScorecards reports whether nodes may compare the job's models with their own baselines. A
 // device has too few rows, and a basket recommender's evaluation already has its baselines.
 func (d Declared) AllowsScorecards() bool {
-	return d.NodesEvaluate && !d.Devices && !d.Family.Baskets
+	return d.NodesEvaluate && !d.Devices && !d.Family.UsesLog
 }
 
 // Since returns a copy of the job for one run of a recurring job. `began` is the number of the last
@@ -350,11 +349,11 @@ func Untuned(spec *choirv1.JobSpec) []byte {
 	return spec.StartModel
 }
 
-// TaskKind returns the kind of a job's label. For a basket recommender, it returns basket.Kind or
-// basket.EventKind.
+// TaskKind is schemas.Problem.TaskKind for a job's models. It also accepts an outline, and schemas
+// written by other versions of choir.
 func TaskKind(spec *choirv1.JobSpec) schemas.Kind {
 	kind := task.LabelKind(spec.Schema)
-	if kind != schemas.ID || !Declare(spec).Family.Baskets {
+	if kind != schemas.ID || !Declare(spec).Family.UsesLog {
 		return kind
 	}
 	var s struct {
@@ -363,8 +362,8 @@ func TaskKind(spec *choirv1.JobSpec) schemas.Kind {
 	_ = json.Unmarshal(spec.Schema, &s) // LabelKind has read the schema
 	for _, c := range s.Columns {
 		if c.Session || c.Event || c.Search {
-			return basket.EventKind
+			return schemas.Events.TaskKind(kind)
 		}
 	}
-	return basket.Kind
+	return schemas.Baskets.TaskKind(kind)
 }

@@ -117,7 +117,7 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 // identifies that user. It also applies the checks of histories, groups and delays below. `schema`
 // is nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
-	if schemas.HasTotals(schema) {
+	if schema.Problem() == schemas.Totals {
 		return CheckTotals(p, schema)
 	}
 	known := p.User == ""
@@ -146,7 +146,7 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 
 // CheckTotals returns an error for a private job if its schema, or that of its table, has totals.
 func CheckTotals(p fedavg.Privacy, s *schemas.Schema) error {
-	if !p.Protects() || !schemas.HasTotals(s) {
+	if !p.Protects() || s.Problem() != schemas.Totals {
 		return nil
 	}
 	return setting.Errorf("privacy", ": differential privacy does not support totals, because one "+

@@ -38,7 +38,7 @@ func LabelOf(job *schemas.Schema, statuses *choirv1.LabelStatuses) *Label {
 	own := job.LabelColumn()
 	l := &Label{Name: job.Label, OneOf: own.OneOf, Filled: own.Filled, Known: statuses != nil,
 		NoneOf: statuses.GetNoneOf(), Pending: statuses.GetPending()}
-	if !schemas.HasTotals(job) {
+	if job.Problem() != schemas.Totals {
 		return l
 	}
 	l.Cancelled = map[string]string{}

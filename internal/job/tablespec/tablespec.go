@@ -63,7 +63,7 @@ func Of(table *schemas.Schema) Settings {
 			s.Aliases[c.Name] = c.Aliases
 		}
 		for _, alias := range c.Aliases {
-			if c.Cancelled && schemas.HasTotals(table) {
+			if c.Cancelled && table.Problem() == schemas.Totals {
 				s.CancelledAliases[alias] = c.Name
 			}
 		}

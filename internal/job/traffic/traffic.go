@@ -32,7 +32,7 @@ func Of(j jobspec.Job) Cost {
 	} else {
 		c.Down -= 4 * int64(j.Network.Frozen())
 	}
-	if j.Declared.Family.Baskets {
+	if j.Declared.Family.UsesLog {
 		c.Up = 3 * int64(j.ShapeIn(2).Vectors[0]) // each count has at most 23 bits
 	}
 	if j.Masks().On {

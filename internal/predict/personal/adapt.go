@@ -73,7 +73,7 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	}
 	// A forecast of totals already follows the node's own series, so only its interval is adapted.
 	corrections := residualTrees
-	if schemas.HasTotals(e.release.Schema) {
+	if e.release.Schema.Problem() == schemas.Totals {
 		corrections = 0
 	}
 	m.Residual.Trees = grow(residualBooster(), corrections)
@@ -91,7 +91,7 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	// Train the local trees from scratch. Their weight in the personal model is selected on the
 	// validation rows. Without such rows the weight would be 0, so training is skipped. A forecast
 	// has no local trees, because they cannot follow a trend, which validation rows would not show.
-	if len(e.columns) > 0 && effectiveRows > 0 && !schemas.IsForecast(e.release.Schema) {
+	if len(e.columns) > 0 && effectiveRows > 0 && !e.release.Schema.Problem().IsForecast() {
 		m.Local.Start = e.label.baselineMargins(train.y)
 		m.Local.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,
 			slices.Repeat(m.Local.Start, len(train.y))), slices.Max(localTreeCounts()))

@@ -6,7 +6,6 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -28,14 +27,11 @@ func (r *Release) rankedItems(q Request) int {
 	return k
 }
 
-// IsBaskets reports whether m is a basket recommender.
-func IsBaskets(m *model.Model) bool { return family.Part(m.Network.Family()).Baskets }
-
 // NewRecommender combines a basket recommender's release with a node's purchases. See
 // basket.Options for `local`.
 func NewRecommender(m *model.Model, purchases *basket.Log, local bool) *basket.Recommender {
 	view := basket.View
-	if schemas.IsEventLog(m.Schema) {
+	if m.Problem() == schemas.Events {
 		view = basket.ViewEvents
 	}
 	return basket.NewRecommender(view(m.Params, m.Network.Outputs()), purchases,

@@ -6,7 +6,6 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
-	"choir.example/model"
 	"choir.example/model/task"
 )
 
@@ -25,16 +24,13 @@ const MaxRerank = 1000
 // maxReranked limits the items of all rows together to about the size of the largest other reply.
 const maxReranked = 400_000
 
-// IsEvents reports whether m is the recommender of an event log.
-func IsEvents(m *model.Model) bool { return schemas.IsEventLog(m.Schema) && IsBaskets(m) }
-
 // checkEventOptions validates q.Target and q.Rerank. With q.Rerank, it clears q.Items.
 func (r *Release) checkEventOptions(q *Request) error {
 	if q.Target == nil && q.Rerank == nil {
 		return nil
 	}
 	switch {
-	case !IsEvents(r.model):
+	case r.model.Problem() != schemas.Events:
 		return errors.New("the model was not trained on an event log; omit the parameters target and " +
 			"rerank")
 	case q.Target != nil && q.Target != TargetView && q.Target != TargetPurchase:

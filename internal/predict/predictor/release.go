@@ -122,7 +122,7 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 		return nil, usererr.WithKind(err, ErrRequest)
 	}
 	m := r.model
-	if schemas.HasTextLabel(m.Schema) {
+	if m.Schema.Problem() == schemas.Texts {
 		return r.generate(q, w)
 	}
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()

@@ -112,7 +112,7 @@ func FoldsAllCategories(table *schemas.Schema) bool {
 // about 256 KiB, and likewise its predictions.
 func MaxBatchRows(s *schemas.Schema) int {
 	const values, maxRows, maxItems = 1 << 15, 2048, 100
-	if schemas.HasTextLabel(s) { // each text takes seconds
+	if s.Problem() == schemas.Texts { // each text takes seconds
 		return 1
 	}
 	predictions := s.Classes()

@@ -154,7 +154,7 @@ func (c *counts) Tally(round, period uint64) family.Tally {
 }
 
 func (c *counts) checkTables(s *schemas.Schema) error {
-	if schemas.IsEventLog(s) {
+	if s.Problem() == schemas.Events {
 		return errors.New("a schema with a session, event or search column needs recommend: events")
 	}
 	return c.checkInputs(s)

@@ -21,7 +21,7 @@ const BasketsKind = "basket-counts"
 
 var basketsPart = capability.Part{Role: capability.Family, Key: "recommend",
 	Name: "recommend: baskets", Offers: capability.Learning | capability.Native,
-	Rounds: basket.Rounds, Sparse: true, Baskets: true,
+	Rounds: basket.Rounds, Sparse: true, UsesLog: true,
 	Instead: countsPart.Instead}
 
 // basketCounts is the counts model for baskets; see package basket. It has the same table of

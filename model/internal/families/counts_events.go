@@ -17,7 +17,7 @@ const EventsKind = "event-counts"
 
 var eventsPart = capability.Part{Role: capability.Family, Key: "recommend",
 	Name: "recommend: events", Offers: basketsPart.Offers,
-	Rounds: basket.Rounds, Sparse: true, Baskets: true,
+	Rounds: basket.Rounds, Sparse: true, UsesLog: true,
 	Instead: "draft a purchase log with --baskets --session none --event none --search none"}
 
 // eventCounts is the counts model for event logs; see package basket. Its predictor reads only the
@@ -45,7 +45,7 @@ func (e eventCounts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value
 }
 
 func (e eventCounts) checkTables(s *schemas.Schema) error {
-	if !schemas.IsEventLog(s) {
+	if s.Problem() != schemas.Events {
 		return errors.New("recommend: events needs a schema with a session, event or search column")
 	}
 	return e.table.checkInputs(s)

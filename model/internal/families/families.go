@@ -209,7 +209,7 @@ func (c *Compiled) CheckTables(s *schemas.Schema) error {
 		return fmt.Errorf("the last layer sets repeats, but label %s is not an id column; repeats "+
 			"applies only to labels of kind id", s.Label)
 	}
-	if schemas.HasTextLabel(s) && !c.Part.Has(capability.Trainer) {
+	if s.Problem() == schemas.Texts && !c.Part.Has(capability.Trainer) {
 		return schemas.CheckBuiltinLabel(s)
 	}
 	if s.Inputs() == textvalue.Inputs && !c.Part.Has(capability.Trainer) {

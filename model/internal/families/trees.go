@@ -48,7 +48,7 @@ const (
 // the layer and its loss. The schema must use binned inputs.
 func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string) {
 	l.Name, l.Kind, l.Units = TreesKind, TreesKind, s.Classes()
-	if schemas.HasTotals(s) {
+	if s.Problem() == schemas.Totals {
 		l.Depth = cmp.Or(l.Depth, totalsDepth)
 	}
 	l.Depth, l.Bins = cmp.Or(l.Depth, defaultDepth), cmp.Or(l.Bins, defaultBins)

@@ -36,9 +36,10 @@ func (e *Evaluator) Recommender(m *model.Model, log *basket.Log, b Basis) *baske
 
 // sameTargets reports false if a basket recommender and another model predict different purchases.
 func sameTargets(a, b *model.Model) bool {
-	return predictor.IsBaskets(a) == predictor.IsBaskets(b) &&
-		schemas.IsEventLog(a.Schema) == schemas.IsEventLog(b.Schema) &&
-		(!predictor.IsBaskets(a) || a.Network.Repeats() == b.Network.Repeats())
+	if !a.Problem().UsesLog() && !b.Problem().UsesLog() {
+		return true
+	}
+	return a.Problem() == b.Problem() && a.Network.Repeats() == b.Network.Repeats()
 }
 
 // compareOnBaskets compares two basket recommenders on the node's newest baskets. Both get the new
@@ -142,7 +143,7 @@ func (e *Evaluator) measureBaskets(
 // For events, the visitors' paths and the decoded pairs take the matrix's place.
 func fitBytes(m *model.Model) int64 {
 	counts := basket.CountsLen
-	if schemas.IsEventLog(m.Schema) {
+	if m.Problem() == schemas.Events {
 		counts = basket.EventCountsLen
 	}
 	return int64(4*len(m.Params) + 20*counts(m.Network.Outputs()))
@@ -153,7 +154,7 @@ func fitBytes(m *model.Model) int64 {
 func (e *Evaluator) checkFit(m *model.Model, rows *examples.Reader) error {
 	const bytesPerEvent = 48
 	need, sn := fitBytes(m), rows.Snapshot()
-	if schemas.IsEventLog(m.Schema) {
+	if m.Problem() == schemas.Events {
 		need += 2 * bytesPerEvent * int64(sn.Count(store.Train)+sn.Count(store.Validation))
 	}
 	return e.Examples.CheckModel(need, 0)

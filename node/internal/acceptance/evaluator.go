@@ -20,7 +20,6 @@ import (
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -227,7 +226,7 @@ func (e *Evaluator) whyWorse(
 	}
 	b.Private = b.Private || inUse.Private
 	compare := e.compareOnRows
-	if predictor.IsBaskets(m) {
+	if m.Problem().UsesLog() {
 		compare = e.compareOnBaskets
 	}
 	retried := false
@@ -312,7 +311,7 @@ func (e *Evaluator) updateResult(model string, how func(*savedResult)) {
 // RememberJob stores the spec of the job that trains a model, so that Run can train a local model
 // with the same settings.
 func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared) {
-	if !e.TrainLocal || len(spec.Schema) == 0 || !jobspec.Publishes(spec) || declared.Family.Baskets ||
+	if !e.TrainLocal || len(spec.Schema) == 0 || !jobspec.Publishes(spec) || declared.Family.UsesLog ||
 		spec.Rounds == 0 || declared.Check(capability.Part{Needs: capability.Native}) != nil {
 		// Local models are disabled, or this kind of job has none that is trained from its spec.
 		return

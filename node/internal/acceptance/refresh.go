@@ -15,7 +15,6 @@ import (
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
-	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/embedding"
@@ -142,7 +141,7 @@ func (e *Evaluator) isDue(name string, last, now checkpoint) bool {
 // number of validation rows changes by more than a quarter.
 func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, err error) {
 	start := time.Now()
-	if m, version := e.Server.Model(name); m != nil && predictor.IsBaskets(m) {
+	if m, version := e.Server.Model(name); m != nil && m.Problem().UsesLog() {
 		return start, e.refreshBaskets(ctx, m, version)
 	}
 	version, evaluatedRows, err := e.measureServed(name)
@@ -221,7 +220,7 @@ func (e *Evaluator) Adapts(m *model.Model) bool {
 
 // scoreValidation scores a release, its personal model and the baselines on the validation rows.
 func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Result, _ error) {
-	if schemas.HasTextLabel(m.Schema) {
+	if m.Schema.Problem() == schemas.Texts {
 		return scoreTexts(m, from)
 	}
 	s, err := scorecard.For(m)

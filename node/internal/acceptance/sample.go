@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/nodesample"
-	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -54,7 +53,7 @@ func (e *Evaluator) Sample(
 	if err != nil {
 		return h, fmt.Errorf("compare model %s: %w", m.Name, err)
 	}
-	if predictor.IsBaskets(m) {
+	if m.Problem().UsesLog() {
 		h.Reserved = rows.Snapshot().Schema().TestSplit
 		h.Served, h.Local, err = e.testBaskets(ctx, m, rows, known.Basis, arrival)
 		return h, cmp.Or(rows.Err(), err)

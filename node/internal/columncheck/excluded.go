@@ -45,13 +45,13 @@ func (p span) of(row schemas.Row) []float64 { return row[p.from:p.to] }
 func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 	l := &exclusionCounter{terms: schemas.NewTerms(table, job), converted: make(schemas.Row,
 		job.Values()), item: -1}
-	if schemas.IsEventLog(table) {
+	if table.Problem() == schemas.Events {
 		l.item = table.LabelPlace()
 	}
 	l.Columns = make([]review.ColumnCount, len(job.Columns))
 	for i, c := range job.Columns {
 		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
-		summed := c.Name == job.Label && schemas.HasTotals(job) // the job's range is not for lines
+		summed := c.Name == job.Label && job.Problem() == schemas.Totals // the job's range is not for lines
 		if !summed && !c.FromHistory && !slices.ContainsFunc(table.Columns, same) {
 			d := columnMismatch{&l.Columns[i], c.Kind, c.Required || c.Name == job.Label,
 				spanOf(table, c.Name), spanOf(job, c.Name), nil}

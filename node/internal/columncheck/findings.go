@@ -69,8 +69,9 @@ func (j *trackedJob) inspect(
 	var numbers []watched
 	table := rows.Schema()
 	for _, c := range j.schema.Columns {
-		summed := c.Name == j.schema.Label && schemas.HasTotals(j.schema) // lines are smaller than totals
-		if u, ok := j.Usual[c.Name]; ok && !summed && c.Since == "" {     // dates have no unit
+		// Lines are smaller than totals.
+		summed := c.Name == j.schema.Label && j.schema.Problem() == schemas.Totals
+		if u, ok := j.Usual[c.Name]; ok && !summed && c.Since == "" { // dates have no unit
 			if p := spanOf(table, c.Name); p.to > 0 {
 				numbers = append(numbers, watched{validate.UnitCheck{Typical: u.TypicalRange},
 					validate.UnitCheck{Typical: confirmed[c.Name]}, c.Name, p.from})

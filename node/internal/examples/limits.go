@@ -16,7 +16,7 @@ const allRows = 1<<31 - 1
 // recommender needs complete counts of each item.
 func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	switch {
-	case part != store.Train && schemas.HasTextLabel(schema):
+	case part != store.Train && schema.Problem() == schemas.Texts:
 		return min(b.MaxRows, eval.MaxScoredRows)
 	case part != store.Train:
 		return min(b.MaxRows, fedavg.MaxExamples)
@@ -33,7 +33,7 @@ func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []stri
 	sn := table.Snapshot()
 	defer sn.Close()
 	schema := sn.Schema()
-	if schema == nil || schemas.HasTotals(schema) { // all lines enter the totals
+	if schema == nil || schema.Problem() == schemas.Totals { // all lines enter the totals
 		return nil
 	}
 	cut := func(who string, maxRows, n int, rows, why string) {

@@ -10,7 +10,7 @@ import (
 
 // useTotals makes a new reader see totals instead of lines, if the schema has them.
 func (r *Reader) useTotals(schema *schemas.Schema) error {
-	if !schemas.HasTotals(schema) || !schemas.HasTotals(r.snapshot.Schema()) {
+	if schema.Problem() != schemas.Totals || r.snapshot.Schema().Problem() != schemas.Totals {
 		return nil
 	}
 	r.schema, r.history = schema, r.pool.Histories.Lookup(r.table, schemas.WithHistoryColumns(schema))

@@ -31,7 +31,7 @@ type summed struct {
 // Totals returns the totals of the table's current lines. The job must have totals. Callers must
 // drop the result when rows are erased.
 func (l *Lookup) Totals() (Totals, error) {
-	if !schemas.HasTotals(l.own) { // only a table's owner can allow them
+	if l.own.Problem() != schemas.Totals { // only a table's owner can allow them
 		return Totals{Table: totals.Of(l.job, time.Time{})}, nil
 	}
 	if l.misfit != nil {

@@ -43,7 +43,7 @@ type purchases struct {
 // newPurchases returns an empty index.
 func newPurchases(m *model.Model, local bool) *purchases {
 	p := &purchases{Recommender: predictor.NewRecommender(m, basket.NewLog(m.Schema), local),
-		schema: m.Schema, events: schemas.IsEventLog(m.Schema), at: schemas.EventPlaces(m.Schema),
+		schema: m.Schema, events: m.Schema.Problem() == schemas.Events, at: schemas.EventPlaces(m.Schema),
 		posted: postedRows{}}
 	p.Log.Items.Private = looksPersonal
 	history := schemas.PurchaseHistory(m.Schema)
@@ -232,7 +232,7 @@ func withGuests(s *schemas.Schema) *schemas.Schema {
 	by := schemas.PurchaseHistory(s).By
 	for i := range lenient.Columns {
 		c := &lenient.Columns[i]
-		c.Required = c.Required && c.Name != by && !c.Event && (!c.Owner || !schemas.IsEventLog(s))
+		c.Required = c.Required && c.Name != by && !c.Event && (!c.Owner || s.Problem() != schemas.Events)
 	}
 	return &lenient
 }

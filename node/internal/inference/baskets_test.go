@@ -67,7 +67,7 @@ func basketShopOf(t testing.TB, items []string, sales string) *basketShop {
 func trainedShop(t testing.TB, own *schemas.Schema, header, sales string) *basketShop {
 	s, items := &basketShop{t: t, dir: t.TempDir(), header: header}, own.LabelColumn().Categories
 	recommend, view := model.RecommendBaskets, basket.View
-	if schemas.IsEventLog(own) {
+	if own.Problem() == schemas.Events {
 		recommend, view = model.RecommendEvents, basket.ViewEvents
 	}
 	s.open(own)

@@ -22,7 +22,7 @@ const chatPath = "/v1/chat/completions"
 func (s *Server) chatModels(w http.ResponseWriter, _ *http.Request) {
 	models := s.models()
 	openai.WriteModels(w, slices.DeleteFunc(slices.Sorted(maps.Keys(models)),
-		func(name string) bool { return !schemas.HasTextLabel(models[name].model.Schema) }))
+		func(name string) bool { return models[name].model.Schema.Problem() != schemas.Texts }))
 }
 
 // chat handles POST /v1/chat/completions. A completion is a prediction for one row, whose first
@@ -84,7 +84,7 @@ func (s *Server) chatRow(m *release, q *openai.Request) (x []float32, _ *predict
 	input := slices.IndexFunc(schema.Columns,
 		func(c schemas.Column) bool { return c.KeepsText() && c.Name != schema.Label })
 	switch n := len(q.Question()); {
-	case !schemas.HasTextLabel(schema) || input < 0:
+	case schema.Problem() != schemas.Texts || input < 0:
 		return nil, nil, newRequestError(failedInputs, fmt.Errorf("model %s does not reply to "+
 			"texts; use /v2/models/%[1]s/infer", m.model.Name))
 	case n > textvalue.MaxBytes:

@@ -36,7 +36,7 @@ type extendedSchema struct {
 func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.own == own || release.Baskets && onlyGainedItems(w.own, own) {
+	if w.own == own || release.Problem().UsesLog() && onlyGainedItems(w.own, own) {
 		w.own = own
 		return w.extended
 	}

@@ -82,7 +82,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if m := s.models()[f.Model]; m != nil && sumsOrders(m.model.Schema) {
 		return nil, errLineFeedback(m.model.Schema)
 	}
-	if m := s.models()[f.Model]; m != nil && schemas.IsEventLog(m.model.Schema) {
+	if m := s.models()[f.Model]; m != nil && m.model.Schema.Problem() == schemas.Events {
 		return nil, errEventFeedback(m.model.Schema)
 	}
 	p, err := s.findPrediction(f, [16]byte(id), now)
@@ -100,10 +100,10 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 			m.Name, m.Schema.Name)
 	}
 	own := table.Schema()
-	if schemas.IsEventLog(own) {
+	if own.Problem() == schemas.Events {
 		return nil, errEventFeedback(own)
 	}
-	if schemas.HasTotals(m.Schema) && schemas.HasLines(own) {
+	if m.Schema.Problem() == schemas.Totals && schemas.HasLines(own) {
 		return nil, errLineFeedback(own)
 	}
 	examples := s.rowsForStore(p, own)

@@ -36,7 +36,7 @@ func checkHistoryKeys(own *schemas.Schema, outcomes []outcome) error {
 // sumsOrders reports whether a model forecasts the totals of customers' orders. Its predictions are
 // not cached, because they take no feedback.
 func sumsOrders(s *schemas.Schema) bool {
-	return schemas.HasTotals(s) && schemas.CustomerColumn(s) != ""
+	return s.Problem() == schemas.Totals && schemas.CustomerColumn(s) != ""
 }
 
 func errLineFeedback(s *schemas.Schema) error {

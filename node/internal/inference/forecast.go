@@ -93,7 +93,7 @@ func (f *forecaster) answer(ctx context.Context, plans []byte) error {
 
 func (f *forecaster) readQuery(query url.Values) error {
 	m := f.release.model
-	if !schemas.HasTotals(m.Schema) {
+	if m.Schema.Problem() != schemas.Totals {
 		return fmt.Errorf("model %s does not forecast totals; draft its schema with --horizon", m.Name)
 	}
 	horizon := totals.Horizon(m.Schema.History)

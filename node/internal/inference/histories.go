@@ -99,7 +99,7 @@ func (s *Server) newHistories(m *model.Model) *histories {
 	s.recommenders.Store(int64(len(others) + 1))
 	h := &histories{schema: m.Schema, deps: &s.deps, lock: s.tableLockOf(m.Schema),
 		maxRows: s.HistoryRows, maintenance: &s.maintenance}
-	if predictor.IsBaskets(m) {
+	if m.Problem().UsesLog() {
 		h.baskets = m
 	}
 	for _, one := range append(others, h) {

@@ -40,7 +40,7 @@ func (h *historyFeatures) lookup() (*historycache.Lookup, error) {
 // prepare updates the index after a change of the table, so that the next request need not wait.
 // That request reports any error. Totals wait for a request, because a change may need a whole pass.
 func (h *historyFeatures) prepare() {
-	if h != nil && !schemas.HasTotals(h.schema) {
+	if h != nil && h.schema.Problem() != schemas.Totals {
 		_, _ = h.complete(nil, time.Time{})
 	}
 }
@@ -72,7 +72,7 @@ var errHistory = errors.New("history: the node cannot read its rows; see choir n
 // served with the prediction for a new customer than with none.
 func (h *historyFeatures) completeOnline(rows []schemas.Row, now time.Time) ([]string, error) {
 	warnings, err := h.complete(rows, now)
-	if errors.Is(err, errHistory) && !schemas.IsForecast(h.schema) {
+	if errors.Is(err, errHistory) && !h.schema.Problem().IsForecast() {
 		return []string{"history: the node cannot read its rows; predicted without them; see choir " +
 			"node status"}, nil
 	}

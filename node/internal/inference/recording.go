@@ -36,7 +36,7 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 	for i, row := range p.rows {
 		b.Entries[i] = predictionlog.Entry{At: p.at.Unix(), Inputs: slices.Clone(row)}
 	}
-	if schemas.HasTotals(b.Schema) {
+	if b.Schema.Problem() == schemas.Totals {
 		m.historyFeatures.recordTotals(&b)
 	} else {
 		s.recordRows(&b, m, p)

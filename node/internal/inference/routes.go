@@ -280,7 +280,7 @@ func (s *Server) properties(m *release) map[string]string {
 			p["session"] = c.Name
 		case c.Search:
 			p["search"] = c.Name
-		case c.Owner && schemas.IsEventLog(m.model.Schema):
+		case c.Owner && m.model.Schema.Problem() == schemas.Events:
 			p["customer"] = c.Name
 		}
 	}

@@ -202,7 +202,7 @@ func (s *Server) identify(m *release, rows []schemas.Row, ids scoring.Identifier
 	}
 	own := table.Schema()
 	switch {
-	case schemas.HasTotals(m.model.Schema):
+	case m.model.Schema.Problem() == schemas.Totals:
 		return prediction{rows: rows, at: s.deps.Now()}
 	case !schemas.LogsPredictions(own):
 		return prediction{}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/telemetry/latency"
 	"choir.example/model"
 )
@@ -125,7 +124,7 @@ func (v *servingStats) recordOutcomes(r *release, rows []schemas.Row) {
 	wanted := false
 	v.count(r, func(*servingCounter) { wanted = true })
 	// A basket recommender's outcomes come from the node's live metrics instead.
-	if !wanted || predictor.IsBaskets(r.model) {
+	if !wanted || r.model.Problem().UsesLog() {
 		return
 	}
 	rows, _, err := r.encoded(rows)

@@ -51,7 +51,7 @@ func (l *Log) Note(spec *choirv1.JobSpec) {
 	}
 	if s, err := schemas.ParseSchema(spec.Schema); err == nil { // a trainer's job may have none
 		t.Table, t.Label = s.Name, s.Label
-		if schemas.HasTextLabel(s) {
+		if s.Problem() == schemas.Texts {
 			t.Protection += "; " + job.TextDisclosure
 		}
 		for _, c := range s.Columns {

@@ -10,7 +10,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/drift"
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/model"
 	"choir.example/node/internal/examples"
@@ -66,7 +65,7 @@ func (g *scorer) measureBaskets(
 	if m := p.Baskets.metrics(); m != nil {
 		p.Shared = livequality.ScoreOf(g.Task, &sum).WithBaselines(m.All.Popularity, *m.All.Own())
 	}
-	if schemas.IsEventLog(g.release.Schema) { // the events of one visitor are not independent
+	if g.release.Schema.Problem() == schemas.Events { // the events of one visitor are not independent
 		p.Shared = p.Shared.InGroups(countVisitors(outcomes))
 	}
 	return p, from.Err()
@@ -99,7 +98,7 @@ type canaryBaskets struct {
 // SetCanaryOutcomes replaces a basket recommender's outcomes with the baskets that have arrived
 // during the canary. They advance in steps of at least livequality.MinRows.
 func (w *Monitor) SetCanaryOutcomes(s *inference.Serving) {
-	if m := w.served(s.Model); m == nil || !predictor.IsBaskets(m) {
+	if m := w.served(s.Model); m == nil || !m.Problem().UsesLog() {
 		return
 	}
 	w.mu.Lock()

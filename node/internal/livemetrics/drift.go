@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/drift"
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -95,7 +94,7 @@ func newProjection(table, release *schemas.Schema) *projection {
 	p := &projection{schema: release, terms: schemas.NewTerms(table, release),
 		watched: drift.Watched(release), to: watchedOffsets(release),
 		converted: make(schemas.Row, release.Values()), item: -1}
-	if schemas.IsEventLog(table) {
+	if table.Problem() == schemas.Events {
 		p.item = table.LabelPlace()
 	}
 	for _, i := range p.watched {
@@ -242,7 +241,7 @@ func (w *Monitor) compareRows(
 // retained.
 func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	m, _ := w.Server.Model(name)
-	if m == nil || predictor.IsBaskets(m) { // its requests have no input that can drift
+	if m == nil || m.Problem().UsesLog() { // its requests have no input that can drift
 		return nil
 	}
 	requested := w.Server.Asked(m, watchedOffsets(m.Schema), livequality.MinRows, maxSampleRows)

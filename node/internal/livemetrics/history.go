@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -89,7 +90,9 @@ type dayRange struct{ First, Last time.Time }
 
 func (d dayRange) contains(t time.Time) bool { return !t.Before(d.First) && !t.After(d.Last) }
 
-func (h *history) setMetric(f task.Figure, baskets, events bool) {
+func (h *history) setMetric(f task.Figure, problem schemas.Problem) {
+	baskets := problem.UsesLog()
+	events := problem == schemas.Events
 	if h.Metric != f.Key || h.Baskets != baskets || h.Events != events {
 		h.Metric, h.Title, h.Periods, h.open, h.Events = f.Key, f.Title, nil, nil, events
 		h.Points, h.Pending, h.Baskets, h.Log = nil, point{}, baskets, logResults{}

@@ -34,8 +34,8 @@ func (j *joinedLog) joinTotals() error {
 
 // sumsAlike reports whether a release's predictions are for the rows that j.table has.
 func (j *joinedLog) sumsAlike(release *schemas.Schema) bool {
-	if j.totals == nil || !schemas.HasTotals(release) {
-		return j.totals == nil && !schemas.HasTotals(release)
+	if j.totals == nil || release.Problem() != schemas.Totals {
+		return j.totals == nil && release.Problem() != schemas.Totals
 	}
 	return j.totals.HasSeriesOf(release.History)
 }

@@ -25,7 +25,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/lowpriority"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/sealedfile"
 	"choir.example/model"
 	"choir.example/node/internal/acceptance"
@@ -362,8 +361,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	if basis := w.Evaluator.Basis(name); basis.Rollback && basis.Release == version {
 		h.Rollback = version
 	}
-	h.setMetric(g.Task.Figures()[0], predictor.IsBaskets(m), schemas.IsEventLog(m.Schema))
-	h.Totals = schemas.HasTotals(m.Schema)
+	h.setMetric(g.Task.Figures()[0], m.Problem())
+	h.Totals = m.Schema.Problem() == schemas.Totals
 	h.syncImports(imports)
 	// An erasure has destroyed the personal or local model since today's rows were scored. Today's
 	// scores can no longer be recomputed, so finalise them.

@@ -12,7 +12,6 @@ import (
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/predict/personal"
-	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/acceptance"
@@ -73,7 +72,7 @@ type scorer struct {
 
 func (w *Monitor) newScorer(m *model.Model, version uint64, p *prior) (g scorer, err error) {
 	g = scorer{release: m, version: version, evaluator: w.Evaluator, prior: p}
-	if predictor.IsBaskets(m) {
+	if m.Problem().UsesLog() {
 		g.Task = scorecard.LogOf(m.Schema).Task()
 		return g, nil
 	}
@@ -108,13 +107,13 @@ func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {
 	p = Period{Day: d, Release: g.version}
-	if schemas.HasTextLabel(g.release.Schema) { // scoring every new text would occupy the trainer
+	if g.release.Schema.Problem() == schemas.Texts { // scoring every new text would occupy the trainer
 		return p, nil
 	}
 	if found, err := from.HasArrivals(after, d.Add(day).Unix()-1); !found {
 		return p, err
 	}
-	if predictor.IsBaskets(g.release) {
+	if g.release.Problem().UsesLog() {
 		return g.measureBaskets(ctx, from, after, d)
 	}
 	if err := g.updatePrior(ctx, from, after); err != nil {

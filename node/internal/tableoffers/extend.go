@@ -25,7 +25,7 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 		return nil, fmt.Errorf("the label is true for %s, but the job's is true for %s and false for %s",
 			schemas.QuotedList(a.OneOf), schemas.QuotedList(b.OneOf), schemas.QuotedList(b.NoneOf))
 	}
-	if schemas.IsEventLog(own) != schemas.IsEventLog(offered) {
+	if (own.Problem() == schemas.Events) != (offered.Problem() == schemas.Events) {
 		return nil, errors.New(store.Misfit(own, job)) // new columns would change what its rows mean
 	}
 	next := withColumns(own, offered)
@@ -39,7 +39,7 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 		next.SplitBy = cmp.Or(own.SplitBy, offered.SplitBy)
 	}
 	next.History = cmp.Or(own.History, offered.History)
-	if schemas.HasTotals(offered) && !schemas.HasTotals(own) {
+	if offered.Problem() == schemas.Totals && own.Problem() != schemas.Totals {
 		next.History = offered.History
 	}
 	for _, c := range offered.Columns {
@@ -141,7 +141,7 @@ func describe(was, now *schemas.Schema) (lines []string) {
 		lines = append(lines, "history: earlier rows of all splits become inputs, and predictions can "+
 			"reveal them")
 	}
-	if schemas.HasTotals(now) && !schemas.HasTotals(was) {
+	if now.Problem() == schemas.Totals && was.Problem() != schemas.Totals {
 		lines = append(lines, "totals: rows are summed by "+now.History.By[0]+", whose ids are stored, "+
 			"and a step without rows counts as 0")
 	}

@@ -100,7 +100,7 @@ func (w *Trainer) countRows(schema *schemas.Schema, part store.Part) (int, error
 	if err != nil {
 		return 0, err
 	}
-	if schemas.HasTotals(schema) {
+	if schema.Problem() == schemas.Totals {
 		rows, err := w.Examples.Background(table, schema)
 		if err != nil {
 			return 0, refusalOf(err)

@@ -113,6 +113,6 @@ func (w *Trainer) watchJob(s *ParsedJob) {
 func (w *Trainer) watchedJob(s *ParsedJob) columncheck.Job {
 	return columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
 		Statuses: s.spec.statuses, Masked: s.Masks().On, Private: s.spec.IsPrivate(),
-		Baskets: s.Declared.Family.Baskets, Waits: w.waitsForOwner(s.spec),
+		Baskets: s.Declared.Family.UsesLog, Waits: w.waitsForOwner(s.spec),
 		Recurs: s.spec.EveryMs > 0, Restarts: s.spec.restarts}
 }

@@ -40,7 +40,7 @@ type reviewer struct {
 func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	n := len(t.Reviewed)
 	switch {
-	case t.Scorecards && (!s.Declared.AllowsScorecards() || schemas.HasTextLabel(s.Schema)):
+	case t.Scorecards && (!s.Declared.AllowsScorecards() || s.Schema.Problem() == schemas.Texts):
 		return fmt.Errorf("job %s: invalid task: this kind of job has no scorecards", t.Job.Name)
 	case n == 0 && !t.AgainstServed:
 		return nil

@@ -50,7 +50,7 @@ func (w *Trainer) Runnable(
 	}
 	external.Predict = func(x, out []float32) error {
 		defer runtime.KeepAlive(&external)
-		if schemas.HasTextLabel(served.Schema) {
+		if served.Schema.Problem() == schemas.Texts {
 			return hide(scoreInSteps(program, s, served.Network, x, out))
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), predictionTimeout)

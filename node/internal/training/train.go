@@ -15,7 +15,6 @@ import (
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/family"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -103,7 +102,7 @@ func (w *Trainer) prepareFromRows(
 	}
 	work.Global = m.Params
 	// A basket recommender is incomplete until its last round, so only that result is evaluated.
-	if predictor.IsBaskets(m) {
+	if m.Problem().UsesLog() {
 		purchases, err := w.rows.Purchases(s.Schema)
 		work.Source = basket.Source{Log: purchases, Day: t.Day}
 		return before, cmp.Or(err, w.openRunner(t, s, m))
@@ -272,7 +271,7 @@ func (w *Trainer) evaluate(
 		return u, err
 	}
 	var counts []int64
-	if schemas.HasTextLabel(s.Schema) {
+	if s.Schema.Problem() == schemas.Texts {
 		counts, err = w.untunedCounts(ctx, t, s, r)
 	} else {
 		counts, err = w.baselineCounts(s, r)
@@ -296,12 +295,12 @@ func (w *Trainer) evaluateCandidate(
 		return w.evaluateModel(ctx, t, s, m)
 	case m.Schema == nil:
 		return e, fmt.Errorf("model %x has no schema", id)
-	case predictor.IsBaskets(m) != s.Declared.Family.Baskets:
+	case m.Problem().UsesLog() != s.Declared.Family.UsesLog:
 		return e, fmt.Errorf("model %x does not have the job's prediction task", id)
 	case i == 0:
 		r.unit = m.Statistics
 	}
-	if predictor.IsBaskets(m) {
+	if m.Problem().UsesLog() {
 		return w.evaluateBaskets(t, m, slices.Contains(t.Reviewed, uint32(i)), r)
 	}
 	if i < r.comparer.layout.Candidates() {

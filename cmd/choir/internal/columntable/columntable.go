@@ -81,8 +81,8 @@ func rank(a, b Column) int {
 // that names the label's true value.
 func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 	s := d.Schema
-	t := &Table{Label: s.Label, drafted: files != nil, Events: schemas.IsEventLog(s)}
-	t.forecast = t.drafted && schemas.IsForecast(s)
+	t := &Table{Label: s.Label, drafted: files != nil, Events: s.Problem() == schemas.Events}
+	t.forecast = t.drafted && s.Problem().IsForecast()
 	if files == nil {
 		files = declared(s)
 	}
@@ -97,7 +97,7 @@ func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 			c.describeIgnored(d)
 		}
 		// An event without an item is not pending, and texts are never listed.
-		if own.Name == s.Label && !schemas.IsEventLog(s) && !schemas.HasTextLabel(s) {
+		if own.Name == s.Label && s.Problem() != schemas.Events && s.Problem() != schemas.Texts {
 			t.Values = labelValues(s.LabelColumn(), own, d.Rows, positive)
 		}
 		t.Columns = append(t.Columns, c)
@@ -144,11 +144,11 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	for _, part := range s.Columns {
 		add(part.Part != "" && part.Of == own.Name, part.Part)
 	}
-	if label && schemas.IsForecast(s) {
+	if label && s.Problem().IsForecast() {
 		details = append(details, "forecast "+s.History.Horizon+" ahead")
 	}
 	h := s.History
-	if schemas.HasTotals(s) {
+	if s.Problem() == schemas.Totals {
 		add(label, "summed in steps of "+h.Step)
 		add(slices.Contains(schemas.EntityColumns(s, h.By[0]), own.Name), "identifies a series")
 		add(has[Input] && !slices.Contains(h.Plans, own.Name), "attribute")
@@ -157,7 +157,7 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	add(len(own.TimeOfDay) > 0, "with "+strings.Join(own.TimeOfDay, " or "))
 	add(own.Zone != "", "zone "+own.Zone)
 	add(label && s.LabelDelay != "", "final after "+s.LabelDelay)
-	add(label && s.Baskets, "recommended")
+	add(label && s.Problem().UsesLog(), "recommended")
 	if own.Cancelled && own.OneOf != nil && counts != nil {
 		var counted, skipped []string
 		for _, status := range ByFrequency(counts) {

@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
-	"choir.example/model/task"
 )
 
 // A basket recommender predicts from a node's purchase log instead of feature vectors, so this file
@@ -60,7 +59,7 @@ func (d *demo) logOf(rows []schemas.Row) *basket.Log {
 func (d *demo) basketMetrics(key, name string, o outcomes) Training {
 	return Training{Key: key, Name: name,
 		Held:       knownMetrics(scorecard.CombineBaskets(o.held), d.description.metrics),
-		Validation: summedMetrics(task.ByKind(basket.Kind), basket.Sum(o.validation))}
+		Validation: summedMetrics(scorecard.PurchaseLog.Task(), basket.Sum(o.validation))}
 }
 
 // basketBaselines returns the metrics of the local and pooled models, and of the baselines.

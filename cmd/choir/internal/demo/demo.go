@@ -139,7 +139,7 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 	}
 	d.cfg.Log = d.lastWarning.Watch(cfg.Log)
 	split := datasets.Split
-	if from.schema.Baskets {
+	if from.schema.Problem().UsesLog() {
 		// As in a job file, one round means two, because the first counts no pairs.
 		d.cfg.Rounds = max(cfg.Rounds, basket.Rounds)
 		split, d.spec.Rounds = splitByDate, d.cfg.Rounds
@@ -310,7 +310,7 @@ func (d *demo) reportProgress(s *choirv1.JobStatus) {
 			stage = "evaluating the variants"
 		case s.Round == d.cfg.Rounds:
 			stage = "distilling and quantising"
-			if d.schema.Baskets {
+			if d.schema.Problem().UsesLog() {
 				stage = "preparing the release"
 			}
 		case s.Round > 0 || r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN:
@@ -354,7 +354,7 @@ const pooledName = "all rows (pooled)"
 
 // baselines trains the local models and the pooled model, and adds their metrics to the result.
 func (d *demo) baselines(ctx context.Context) error {
-	if d.schema.Baskets {
+	if d.schema.Problem().UsesLog() {
 		d.result.Trained = d.basketBaselines()
 		return nil
 	}

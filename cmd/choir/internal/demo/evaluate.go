@@ -145,7 +145,7 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(),
 					m.Statistics, all[0].Held)
 			}
-			if d.schema.Baskets {
+			if d.schema.Problem().UsesLog() {
 				key := found.Figure.Key
 				d.result.HistogramGap = math.Abs(findMetric(publishedMetrics(v.Evaluation), key) -
 					findMetric(evaluated.Validation, key))
@@ -174,7 +174,7 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 
 // measure returns a variant's metrics, and the prediction to time on the pooled rows.
 func (d *demo) measure(m *model.Model, all []datasets.Parts) (Training, timedCall, error) {
-	if d.schema.Baskets {
+	if d.schema.Problem().UsesLog() {
 		evaluated, call := d.measureBaskets(m)
 		return evaluated, call, nil
 	}

@@ -50,7 +50,7 @@ func (s *source) readExternal(j *job.Description, stderr io.Writer) ([]byte, err
 func (s *source) decideImport(
 	j *job.Description, m model.Model, view *schemas.Schema, stderr io.Writer,
 ) {
-	if view == nil || j.Publish == jobspec.PublishNone || schemas.HasTextLabel(view) {
+	if view == nil || j.Publish == jobspec.PublishNone || view.Problem() == schemas.Texts {
 		return
 	}
 	m.Schema = view

@@ -56,7 +56,7 @@ func fillHistory(
 		for i := 0; row != nil && i < len(header); i++ {
 			k := schemas.FieldIndex(s, header[i])
 			switch c, value := &s.Columns[k], row[places[k]]; {
-			case c.FromHistory, c.Name == s.Label && schemas.HasTotals(s):
+			case c.FromHistory, c.Name == s.Label && s.Problem() == schemas.Totals:
 				cells[i] = schemas.ToText(c, []float64{value})
 			case cells[i] != "" && parse.NamesEntity(s, c.Name):
 				cells[i] = numbers.of(value)

@@ -214,7 +214,7 @@ func newSubmission(
 		fmt.Fprintf(stderr, "%s: the backtest is left out, because the schema's label or inputs have "+
 			"changed; remove the key, or copy it from a new run of choir try --schema\n", path)
 	} else if s.Backtest != nil && s.schema != nil &&
-		s.schema.Baskets != jobspec.Declare(s.Spec).Family.Baskets {
+		s.schema.Problem().UsesLog() != jobspec.Declare(s.Spec).Family.UsesLog {
 		s.Backtest = nil
 		fmt.Fprintf(stderr, "%s: the backtest is left out, because choir try measures another kind of "+
 			"recommender for this schema; remove the key\n", path)

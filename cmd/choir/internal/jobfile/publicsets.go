@@ -101,7 +101,7 @@ func readSet(
 	case err == nil && rows == 0:
 		return nil, fmt.Errorf("%s has no rows", path)
 	case err == nil && plain.text.Len() > limit,
-		err == nil && plain.text.Len() > limit/2 && schemas.HasTotals(schema): // two sets fit
+		err == nil && plain.text.Len() > limit/2 && schema.Problem() == schemas.Totals: // two sets fit
 		return compress(plain.text.Bytes(), path, limit)
 	}
 	return plain.text.Bytes(), err

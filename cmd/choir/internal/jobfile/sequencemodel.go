@@ -15,7 +15,7 @@ func (s *Submission) checkSequenceModel() error {
 	schema, _ := jobspec.Schema(s.Spec) // the job has been validated
 	d := jobspec.Declare(s.Spec)
 	cancels := func(c schemas.Column) bool { return c.Cancelled || c.Quantity }
-	if schema == nil || !schema.Baskets || s.Spec.Rounds == 0 || d.Family.Baskets ||
+	if !schema.Problem().UsesLog() || s.Spec.Rounds == 0 || d.Family.UsesLog ||
 		slices.Contains(s.Keys, "recommend") || !slices.ContainsFunc(schema.Columns, cancels) {
 		return nil
 	}

@@ -44,7 +44,7 @@ func (s *Submission) Submit(
 	if settings, err := jobspec.Settings(s.Spec); err == nil {
 		// A text label cannot have differential privacy, and gets a warning of its own.
 		caveat := protect.Of(settings.Privacy).Caveat(reply.Name)
-		if caveat != "" && !schemas.HasTextLabel(s.schema) {
+		if caveat != "" && s.schema.Problem() != schemas.Texts {
 			fmt.Fprintln(stderr, "choir:", caveat)
 		}
 		if settings.Privacy.Protects() && s.schema != nil {

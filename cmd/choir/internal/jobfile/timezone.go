@@ -11,7 +11,7 @@ import (
 // Predictions then depend on the UTC offset in which a time is written. It returns "" for other
 // jobs.
 func (s *Submission) ZoneNote() string {
-	if s.schema == nil || s.schema.Zone() != "" || schemas.HasTotals(s.schema) {
+	if s.schema == nil || s.schema.Zone() != "" || s.schema.Problem() == schemas.Totals {
 		return ""
 	}
 	at := slices.IndexFunc(s.schema.Columns, func(c schemas.Column) bool { return c.Part != "" })

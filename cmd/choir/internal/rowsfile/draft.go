@@ -185,16 +185,17 @@ func (w *draftWriter) schema(d *infer.Draft) {
 		w.line("labelDelay: ", s.LabelDelay, "a label counts once it is reported this long after the "+
 			"row's time")
 	}
-	if schemas.HasTotals(s) {
+	if s.Problem() == schemas.Totals {
 		w.line("history: ", s.History, "totals: each node sums the rows by step and by the first entity, "+
 			"and a step without rows counts as 0; see docs/how-to/forecast.md")
 	} else if s.History != nil {
 		w.line("history: ", s.History, "each node computes inputs from the earlier rows of these "+
 			"entities; see docs/how-to/history.md")
 	}
-	if schemas.IsEventLog(s) {
+	switch s.Problem() {
+	case schemas.Events:
 		w.line("baskets: ", true, "each row is an event of a visitor, and the label is its item")
-	} else if s.Baskets {
+	case schemas.Baskets:
 		w.line("baskets: ", true, "the rows of one order, or of one customer and time, form a basket")
 	}
 	if s.Grow {
@@ -211,7 +212,7 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	if s.TestSplit {
 		w.line("testSplit: ", true, "reserve some rows for choir node compare")
 	}
-	if s.LogPredictions && schemas.HasTotals(s) {
+	if s.LogPredictions && s.Problem() == schemas.Totals {
 		w.line("logPredictions: ", true, "keep forecasts on the node, to score them against the totals")
 	} else if s.LogPredictions {
 		w.line("logPredictions: ", true, "keep each row's first prediction and its inputs on the "+

@@ -49,11 +49,11 @@ func commentChoices(d *infer.Draft, guessed string) {
 		comment(s.Label, "true if the cell has a value")
 	}
 	for _, c := range s.Columns {
-		if schemas.HasTextLabel(s) && c.KeepsText() {
+		if s.Problem() == schemas.Texts && c.KeepsText() {
 			comment(c.Name, "the node stores these texts for its trainer")
 		}
 	}
-	if k := schemas.GroupIndex(s); k >= 0 && s.Baskets {
+	if k := schemas.GroupIndex(s); k >= 0 && s.Problem().UsesLog() {
 		comment(s.Columns[k].Name, "rows with the same value form a basket")
 	} else if k >= 0 {
 		comment(s.Columns[k].Name, "rows with the same value share their split")
@@ -67,7 +67,7 @@ func commentChoices(d *infer.Draft, guessed string) {
 	if c := schemas.SearchColumn(s); c != nil {
 		comment(c.Name, "stored as hashed words, which stay on the node")
 	}
-	if schemas.HasTotals(s) {
+	if s.Problem() == schemas.Totals {
 		comment(s.Label, "the range is that of a step's total, with room for growth")
 		for _, name := range schemas.EntityColumns(s, s.History.By[0]) {
 			comment(name, "the node stores the ids to name its forecasts, and never sends them")
@@ -91,7 +91,7 @@ func (from SchemaSource) printGaps(t *cli.Terminal, d *infer.Draft) {
 	if slices.ContainsFunc(s.Columns, hashesText) && from.Encoder == "" {
 		notes = append(notes, "texts are read as "+encoderAdvice(d))
 	}
-	if !records.KindOf(s).HasID() && from.Key == nil && !schemas.IsEventLog(s) {
+	if !records.KindOf(s).HasID() && from.Key == nil && s.Problem() != schemas.Events {
 		notes = append(notes, "the schema has no key or order number, so later exports are "+
 			"matched with the stored rows by their values; choose one with --key or --group")
 	}

@@ -13,7 +13,7 @@ import (
 
 // eventLayout returns the layout of an event log, or nil if the rows are read as other rows are.
 func eventLayout(s *schemas.Schema, config Parser) *schemas.EventLayout {
-	if !schemas.IsEventLog(s) || config.scoring != nil || config.Unlabelled {
+	if s.Problem() != schemas.Events || config.scoring != nil || config.Unlabelled {
 		return nil
 	}
 	return new(schemas.EventPlaces(s))

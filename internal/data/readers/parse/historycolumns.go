@@ -30,7 +30,8 @@ func NamesEntity(s *schemas.Schema, column string) bool {
 
 // isAttribute reports whether a column describes a series of totals, so that a node can fill it in.
 func isAttribute(s *schemas.Schema, c *schemas.Column) bool {
-	return schemas.HasTotals(s) && (c.Feature() || c.Entity) && c.Name != s.Label && c.Part == "" &&
-		!c.FromHistory && !slices.Contains(s.History.Plans, c.Name) &&
+	return s.History != nil && s.Problem() == schemas.Totals && (c.Feature() || c.Entity) &&
+		c.Name != s.Label && c.Part == "" && !c.FromHistory &&
+		!slices.Contains(s.History.Plans, c.Name) &&
 		!slices.Contains(schemas.EntityColumns(s, s.History.By[0]), c.Name)
 }

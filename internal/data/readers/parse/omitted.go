@@ -109,7 +109,7 @@ func (o *omissions) wantsTime(label string) bool {
 		return false
 	}
 	label = strings.TrimSpace(label)
-	return !schemas.HasTotals(o.schema) || o.schema.LabelColumn().Count ||
+	return o.schema.Problem() != schemas.Totals || o.schema.LabelColumn().Count ||
 		!schemas.IsBlank(label) && !slices.Contains(o.fields.missing, label)
 }
 

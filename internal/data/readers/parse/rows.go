@@ -89,7 +89,7 @@ func (f *rowReader) readAll(
 	if f.fields.config.scoring != nil {
 		g, f.badRows.Max = nil, math.MaxInt
 	}
-	if f.fields.config.streamBaskets && f.schema.Baskets {
+	if f.fields.config.streamBaskets && f.schema.Problem().UsesLog() {
 		g = nil
 	}
 	if g != nil {

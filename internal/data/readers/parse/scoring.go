@@ -72,7 +72,7 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 		needed := col.Feature() || col.Kind == schemas.Time && (readsTime(&s) ||
 			sc.history >= 0) || sc.history >= 0 && col.Name == s.Columns[sc.history].By
 		needed = needed || NamesEntity(&s, col.Name) || col.Kind == schemas.Time && s.History != nil
-		needed = needed || col.Search || col.Owner && schemas.IsEventLog(&s)
+		needed = needed || col.Search || col.Owner && s.Problem() == schemas.Events
 		sc.unread[k] = !needed || col.Name == s.Label
 		if s.Grow && schemas.Folds(&s, col) {
 			sc.words[k] = foldedIndex(&s, col.Categories)

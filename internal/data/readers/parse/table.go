@@ -65,7 +65,7 @@ func (p Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table
 			t.asIs = p.AsIs
 			t.findIndexes(s)
 			t.expectTotals(p)
-			if schemas.IsEventLog(s) { // events have no amounts, and a visitor may search for "total"
+			if s.Problem() == schemas.Events { // events have no amounts, and a visitor may search for "total"
 				t.totals = nil
 			}
 			if s != nil && schemas.SearchColumn(s) != nil {

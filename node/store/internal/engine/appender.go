@@ -90,7 +90,7 @@ func (tx *Tx) AppendTo(id string) *Appender {
 		a.Report, a.groups = NewLabelReport(tx.schema), schemas.GroupKeys(tx.schema)
 		a.periods = schemas.PeriodsOf(tx.schema)
 	}
-	if schemas.IsEventLog(tx.schema) {
+	if tx.schema.Problem() == schemas.Events {
 		a.events = new(schemas.EventPlaces(tx.schema))
 	}
 	if tx.base.state.Import(id) != nil {

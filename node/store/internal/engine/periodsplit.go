@@ -24,7 +24,7 @@ func (a *Appender) partOf(row schemas.Row, alone Part) (Part, error) {
 	}
 	// Totals are split by their step, so finding the stored groups would read the table for
 	// nothing.
-	if !grouped || schemas.HasTotals(a.tx.schema) {
+	if !grouped || a.tx.schema.Problem() == schemas.Totals {
 		return part, nil
 	}
 	stored := &a.tx.db.groupSplits

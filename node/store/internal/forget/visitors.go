@@ -22,7 +22,7 @@ type Visitors struct {
 
 // VisitorsOf returns the Visitors for rows of the schema s.
 func VisitorsOf(s *schemas.Schema) Visitors {
-	return Visitors{owners: OwnersOf(s), events: schemas.IsEventLog(s),
+	return Visitors{owners: OwnersOf(s), events: s.Problem() == schemas.Events,
 		customers: place(s, func(c *schemas.Column) bool { return c.Owner }),
 		session:   place(s, func(c *schemas.Column) bool { return c.Session })}
 }

@@ -24,7 +24,7 @@ type eventClock struct {
 
 // newEventClock returns nil unless the table is an event log. It reads at most one block.
 func (im *Importer) newEventClock() *eventClock {
-	if !schemas.IsEventLog(im.table.Schema()) {
+	if im.table.Schema().Problem() != schemas.Events {
 		return nil
 	}
 	sn := im.table.Pin()
@@ -113,7 +113,7 @@ func (b *batchWriter) putOldestFirst() {
 // lacksTimes reports whether the batch has events that need the node's time.
 func (b *batchWriter) lacksTimes() bool {
 	s := b.growth.Schema()
-	if !schemas.IsEventLog(s) {
+	if s.Problem() != schemas.Events {
 		return false
 	}
 	at := schemas.EventPlaces(s).Time

@@ -124,8 +124,8 @@ func newPlanner(
 ) (_ *planner, err error) {
 	s := tx.Schema()
 	p := &planner{tx: tx, src: src, in: in, gate: gate, layout: records.NewLayout(s),
-		source: src.source(), events: schemas.IsEventLog(s),
-		onlyAdds:    src.batch || schemas.IsEventLog(s),
+		source: src.source(), events: s.Problem() == schemas.Events,
+		onlyAdds:    src.batch || s.Problem() == schemas.Events,
 		corrections: newCorrections(tx), absent: absent, now: tx.Now().Unix(),
 		allValues: newRowHasher(s, func(*schemas.Column) bool { return true }),
 		hasher:    newRowHasher(s, func(c *schemas.Column) bool { return !isAmong(absent, c) })}

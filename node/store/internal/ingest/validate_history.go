@@ -84,7 +84,7 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 // quantity column and the columns of an event log, whose scale is not validated.
 func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	all := map[string]int{}
-	if schemas.IsEventLog(schema) {
+	if schema.Problem() == schemas.Events {
 		return all
 	}
 	for k := range schema.Columns {

@@ -59,7 +59,7 @@ func (n Node) Expire(
 ) ([]Expiry, error) {
 	// A table that cannot be opened may be an event log, so the clock must keep running for it.
 	m := n.Policy.Moment(how.Ran, slices.ContainsFunc(n.Tables,
-		func(t NamedTable) bool { return t.Table == nil || schemas.IsEventLog(t.Table.Schema()) }))
+		func(t NamedTable) bool { return t.Table == nil || t.Table.Schema().Problem() == schemas.Events }))
 	if how.Confirm {
 		m.Confirm()
 	}

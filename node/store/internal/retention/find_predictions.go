@@ -27,7 +27,7 @@ func (o *Owned) searchLog(pass *table.RowPass, keys map[predictionlog.Key]bool, 
 	var failed error
 	for _, p := range log.Periods(predictionlog.ChunkPrefix) {
 		release := sync.OnceValues(func() (*schemas.Schema, error) { return log.Schema(p) })
-		if s, _ := release(); schemas.HasTotals(s) {
+		if s, _ := release(); s.Problem() == schemas.Totals {
 			continue // such forecasts are for items, and hold nothing of a customer
 		}
 		err := log.Each(p.Prefix(), func(h *predictionlog.Header, e *predictionlog.Entry) {

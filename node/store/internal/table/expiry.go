@@ -93,7 +93,7 @@ func (p *Policy) Moment(ran time.Duration, guests bool) Moment {
 // Periods returns the retention periods of a table's rows, and of its guests' events, in seconds.
 // 0 means forever.
 func (m Moment) Periods(s *schemas.Schema) (rows, guests int64) {
-	if schemas.IsEventLog(s) {
+	if s.Problem() == schemas.Events {
 		guests = int64(m.Keep.Guests / time.Second)
 	}
 	return m.Keep.of(s.Name), guests

@@ -205,7 +205,7 @@ func (tx *Tx) FitPredictions(next *schemas.Schema) {
 
 // filesAlike reports whether two schemas of a table file predictions under the same records.
 func filesAlike(a, b *schemas.Schema) bool {
-	if schemas.HasTotals(a) && schemas.HasTotals(b) { // forecasts are not filed by order
+	if a.Problem() == schemas.Totals && b.Problem() == schemas.Totals { // forecasts are not filed by order
 		return slices.Equal(KeyColumns(a), KeyColumns(b))
 	}
 	return records.KindOf(a) == records.KindOf(b) &&

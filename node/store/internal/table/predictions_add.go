@@ -103,7 +103,7 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 		case !w.logged.wants(r.Key):
 			continue
 		case len(w.owners) > 0 && w.owners.Lacks(r.row) && !r.stored &&
-			!schemas.HasTotals(b.Schema):
+			b.Schema.Problem() != schemas.Totals:
 			w.counts.NoOwner++
 			continue
 		case w.erased(r.row, &engine.Meta{Arrived: r.At, Aliases: r.Aliases}),
@@ -140,7 +140,7 @@ func (w *logWriter) setIdentity(h *predictionlog.Header, r *request) {
 // and belong to no row or customer.
 func (w *logWriter) requestsOf(b *predictionlog.Batch, asOf *engine.Snapshot) ([]*request, error) {
 	var all []*request
-	if schemas.HasTotals(b.Schema) {
+	if b.Schema.Problem() == schemas.Totals {
 		for i := range b.Entries {
 			if e := &b.Entries[i]; e.Key != 0 {
 				all = append(all, &request{Entry: e, row: w.tx.Shape().Blank})

@@ -27,7 +27,7 @@ func (t *Table) RowWarnings() (all []string) {
 	for _, w := range t.labelWarnings(sn, false) {
 		all = append(all, w.Text+"; "+w.Fix.String())
 	}
-	if schemas.HasTotals(schema) { // totals are split by their step, whatever their lines' splits
+	if schema.Problem() == schemas.Totals { // totals are split by their step, whatever their lines' splits
 		return all
 	}
 	// Errors mean damage, which is reported separately.

@@ -42,8 +42,8 @@ func SchemaDifference(own, want *schemas.Schema, who string) string {
 // eventsDifference returns "" unless only one of the schemas is an event log. The same row would
 // then be a view in one, and a purchase in the other.
 func eventsDifference(own, want *schemas.Schema, who string) string {
-	switch is := schemas.IsEventLog(own); {
-	case is == schemas.IsEventLog(want):
+	switch is := own.Problem() == schemas.Events; {
+	case is == (want.Problem() == schemas.Events):
 		return ""
 	case is:
 		return fmt.Sprintf("it is an event log, but the %s has no session, event or search column", who)

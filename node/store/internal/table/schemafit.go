@@ -84,7 +84,7 @@ func growingMisfit(own, job *schemas.Schema) string {
 		switch c := held[want.Name]; {
 		case c == nil && (want.Name == job.Label || job.Image != nil || !mayBeAbsent(want)):
 			return fmt.Sprintf("column %s is missing", ShortName(want.Name))
-		case c == nil && want.Cancelled && schemas.HasTotals(job): // no input; no line is cancelled
+		case c == nil && want.Cancelled && job.Problem() == schemas.Totals: // no input; no line is cancelled
 		case c == nil:
 			absent = want.Name
 		case !c.Alike(want):

@@ -23,7 +23,7 @@ const TombstonesValue = "tombstones"
 // not against the current clock.
 func (tx *Tx) NewGate(source records.Source) *forget.Gate {
 	tx.gated = true
-	m := tx.table.policy.Moment(0, schemas.IsEventLog(tx.Schema()))
+	m := tx.table.policy.Moment(0, tx.Schema().Problem() == schemas.Events)
 	keep, _ := m.Periods(tx.Schema()) // the period for guests starts only now
 	_, cutoff := m.Cutoffs(keep)
 	gate := forget.NewGate(tx.Schema(), source, *tx.tombstones, tx.table.Now().Unix(), cutoff)

@@ -147,9 +147,10 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintf(t.Out, "labelDelay: %s; a label counts once it is reported this long after the "+
 			"row's time\n", schema.LabelDelay)
 	}
-	if schemas.IsEventLog(schema) {
+	switch schema.Problem() {
+	case schemas.Events:
 		fmt.Fprintln(t.Out, "baskets: true; each row is an event of a visitor")
-	} else if schema.Baskets {
+	case schemas.Baskets:
 		fmt.Fprintln(t.Out, "baskets: true; the rows of one order, or of one customer and time, form "+
 			"a basket")
 	}

@@ -75,7 +75,7 @@ func (c *Command) Run(t *cli.Terminal) error {
 	if err := rowsfile.CheckLabelListed(schema); err != nil {
 		return err
 	}
-	schema.TestSplit = !schemas.HasTextLabel(schema) // choir node compare cannot run a trainer
+	schema.TestSplit = schema.Problem() != schemas.Texts // choir node compare cannot run a trainer
 	schema.LogPredictions = schemas.CanLogPredictions(schema)
 	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
 		purpose: cmp.Or(c.Purpose, "to predict "+schema.Label)}

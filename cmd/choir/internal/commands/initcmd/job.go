@@ -28,7 +28,7 @@ func (j jobPlan) masked() bool { return !j.plain && j.parties >= minMaskedPartie
 // file returns the contents of job.yaml.
 func (j jobPlan) file() []byte {
 	trains := "the default model; see docs/reference/defaults.md"
-	if schemas.HasTextLabel(j.schema) {
+	if j.schema.Problem() == schemas.Texts {
 		trains = "a language model; see " + schemas.LanguageGuide
 	}
 	text := fmt.Appendf(nil, `# Trains %s.
@@ -45,11 +45,11 @@ every: 24h
 		text = append(text, "# Secure aggregation. Invited nodes refuse jobs without it.\n"+
 			"privacy: {updates: masked}\n"...)
 	}
-	if schemas.HasTextLabel(j.schema) {
+	if j.schema.Problem() == schemas.Texts {
 		text = append(text, "# Write this file with python3 -m choir.language BASE --save FILE.\n"+
 			"architecture: {name: external, model: start.safetensors}\n"...)
 	}
-	if schemas.IsForecast(j.schema) {
+	if j.schema.Problem().IsForecast() {
 		text = append(text, "# Trees follow the trend of a series.\narchitecture: {name: trees}\n"...)
 	}
 	if j.schema.LabelColumn().Kind == schemas.Numeric {
@@ -61,7 +61,7 @@ every: 24h
 
 // describeTrainer returns the further steps that a text label needs, or "".
 func (j jobPlan) describeTrainer(dir string) string {
-	if !schemas.HasTextLabel(j.schema) {
+	if j.schema.Problem() != schemas.Texts {
 		return ""
 	}
 	return fmt.Sprintf("Each party's node.yaml needs a trainer; see %s. Write the initial model:\n"+

@@ -17,7 +17,6 @@ import (
 	"choir.example/cmd/choir/internal/workflow/modelcompress"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/model/task"
@@ -46,7 +45,7 @@ func (f *StudentFlags) readModelTeacher(
 ) (cfg modelcompress.Config, err error) {
 	cfg.Name = path
 	cfg.Model, cfg.Validation, err = source.Load(ctx, t, path)
-	if err == nil && predictor.IsBaskets(cfg.Model) {
+	if err == nil && cfg.Model.Problem().UsesLog() {
 		err = usererr.WithHint(fmt.Errorf("%s is a basket or event recommender, which cannot be "+
 			"compressed", path),
 			"use the float32 model; a schema with fewer items gives a smaller one")

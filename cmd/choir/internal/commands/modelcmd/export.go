@@ -12,7 +12,6 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -138,7 +137,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	for _, line := range notes {
 		fmt.Fprintln(t.Err, line)
 	}
-	if predictor.IsBaskets(m) {
+	if m.Problem().UsesLog() {
 		log := scorecard.LogOf(m.Schema)
 		fmt.Fprintf(t.Err, "note: this file only scores the items that go with given items; the "+
 			"release's metrics are for next %ss, which need a node's %s\n", log.Unit, log.Rows)

@@ -23,7 +23,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -141,7 +140,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Validation == "" {
 		fmt.Fprintf(t.Err, "note: the model is evaluated on nodes, so the push waits until %d nodes "+
 			"have rows with schema %s\n", req.Spec.MinimumCohort, p.Model.Schema.Name)
-		if !predictor.IsBaskets(p.Model) {
+		if !p.Model.Problem().UsesLog() {
 			fmt.Fprintf(t.Err, "hint: if the nodes have no such rows, run choir job stop %s, and push "+
 				"again with --validation FILE\n", reply.Name)
 		}

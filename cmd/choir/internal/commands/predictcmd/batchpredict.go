@@ -230,7 +230,7 @@ func rowsHint(err error, s *schemas.Schema) string {
 	onlyText := len(s.Columns) == 2 &&
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
 	switch history := schemas.PurchaseHistory(s); {
-	case errors.Is(err, validate.ErrOtherRows) && s.Baskets:
+	case errors.Is(err, validate.ErrOtherRows) && s.Problem().UsesLog():
 		return fmt.Sprintf("the file needs the column %s for next baskets, or %s for the items that go "+
 			"with others; %s", history.By, history.Name, renamed)
 	case errors.Is(err, validate.ErrOtherRows) && onlyText:
@@ -318,7 +318,7 @@ func (o *predictionWriter) write(ctx context.Context, batches []batch) error {
 		o.truncatedTexts += a.Cut
 		o.notes = mergeNotes(o.notes, a.Notes)
 		o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
-		if o.lacksHistory && len(b.values) > 0 && schemas.IsForecast(o.scorer.Schema) && !o.asIs {
+		if o.lacksHistory && len(b.values) > 0 && o.scorer.Schema.Problem().IsForecast() && !o.asIs {
 			return usererr.WithHint(errors.New("a model file has no earlier rows to forecast from"),
 				"predict with a node, or add the history features as columns; for new items, add --as-is")
 		}
@@ -386,7 +386,7 @@ func (o *predictionWriter) writeAbortRow(err error) error {
 }
 
 func (o *predictionWriter) warn(t *cli.Terminal) {
-	if o.lacksHistory && !schemas.IsForecast(o.scorer.Schema) {
+	if o.lacksHistory && !o.scorer.Schema.Problem().IsForecast() {
 		fmt.Fprintf(t.Err, "warning: %s\n", predictor.NoHistory)
 	}
 	for _, note := range o.notes {

@@ -141,7 +141,7 @@ func (r *forecastRequest) send(ctx context.Context) (nodeForecast, error) {
 }
 
 func (c *Command) checkForecast(s *schemas.Schema) error {
-	if !schemas.HasTotals(s) {
+	if s.Problem() != schemas.Totals {
 		return usererr.WithHint(fmt.Errorf("--next needs a model of totals, which %s is not", c.Name),
 			"pass a file of rows instead, or draft a schema with --horizon; see docs/how-to/forecast.md")
 	}

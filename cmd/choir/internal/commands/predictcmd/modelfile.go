@@ -11,7 +11,6 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -56,12 +55,12 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 	for _, in := range inputs {
 		values[in.Name] = in.Data[0]
 	}
-	if schema.Baskets && values[history.By] == "" {
+	if schema.Problem().UsesLog() && values[history.By] == "" {
 		delete(values, history.By) // a guest
 	}
 	var got predict.Answer
 	switch {
-	case predictor.IsEvents(m):
+	case m.Problem() == schemas.Events:
 		got, err = c.predictEvent(m, values)
 	case c.Target != "" || c.Rerank != nil:
 		err = usererr.Usage("the model was not trained on an event log", "omit --target and --rerank")

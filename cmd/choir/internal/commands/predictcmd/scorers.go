@@ -79,7 +79,7 @@ func (c *Command) fileScorer() (*scorer, error) {
 			"of the data file, or predict on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
 	rowScorer := scoring.Scorer{Model: m, Release: release}
-	if predictor.IsEvents(m) {
+	if m.Problem() == schemas.Events {
 		rowScorer.Ranker = release.WithoutNode()
 	}
 	// Discard the text encoders' progress output, because the progress of reading the file is
@@ -138,7 +138,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		var reply []byte
 		request := scoring.EncodeRequest(q, b.values)
 		err := c.withRetry(ctx, t, func(node *predictionClient) (err error) {
-			node.allowGeneration(schemas.HasTextLabel(s.Schema))
+			node.allowGeneration(s.Schema.Problem() == schemas.Texts)
 			reply, err = node.send(ctx, http.MethodPost, path+"/scores", "application/octet-stream",
 				request)
 			return err

@@ -67,7 +67,7 @@ func (r *shopRouter) add(to *route, values ...string) *route {
 
 // needsShopRows reports whether a model's predictions depend on the rows that a node stores.
 func needsShopRows(s *schemas.Schema) bool {
-	return s.History != nil || schemas.PurchaseHistory(s) != nil || schemas.IsEventLog(s)
+	return s.History != nil || schemas.PurchaseHistory(s) != nil || s.Problem() == schemas.Events
 }
 
 // choose returns the route for a row, or the reason why the row gets no prediction.

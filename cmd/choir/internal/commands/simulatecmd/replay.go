@@ -167,7 +167,7 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	if c.Schema != "" {
 		rowsfile.PrintSkipped(t, file.Skipped)
 	}
-	if c.Feedback && schemas.HasTotals(source.Schema) {
+	if c.Feedback && source.Schema.Problem() == schemas.Totals {
 		fmt.Fprintln(t.Err, "note: --feedback has no effect, because totals come from imported lines")
 	}
 	if file.Undated > 0 {
@@ -186,9 +186,9 @@ func (c *replayCommand) job(
 		switch {
 		case err != nil:
 			return nil, err
-		case c.Model == "network" && schema.Baskets:
+		case c.Model == "network" && schema.Problem().UsesLog():
 			text += "recommend: neural\n"
-		case c.Model == "trees", c.Model == "" && schemas.IsForecast(schema):
+		case c.Model == "trees", c.Model == "" && schema.Problem().IsForecast():
 			text += "architecture: {name: trees}\n"
 		case c.Model == "counts":
 			text += "recommend: counts\n"

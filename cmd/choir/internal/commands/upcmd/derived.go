@@ -58,15 +58,16 @@ func derivations(s *schemas.Schema) []derivation {
 		add("searches", "the items that visitors chose after each word, which stay on the node", nil,
 			c.Name, s.Label)
 	}
-	if schemas.IsEventLog(s) {
+	switch s.Problem() {
+	case schemas.Events:
 		add("events", "the items that visitors chose, in which order and with which actions",
 			func(c schemas.Column) bool { return c.Owner || c.Session || ofPurchase(c) }, s.Label)
-	} else if s.Baskets {
+	case schemas.Baskets:
 		add("baskets", "the items that were bought together, how often and how recently",
 			func(c schemas.Column) bool { return c.Owner || ofPurchase(c) }, s.Label)
 	}
 	h := s.History
-	if schemas.HasTotals(s) {
+	if s.Problem() == schemas.Totals {
 		add("totals", "the sum for each "+h.By[0]+" and step of "+h.Step+", or 0 without rows", isTime,
 			append(schemas.EntityColumns(s, h.By[0]), s.Label)...)
 	}

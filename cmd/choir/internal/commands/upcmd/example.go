@@ -60,7 +60,7 @@ func predictExample(
 	if file.HTTP == "" || file.Certificate != "" {
 		return nil, nil
 	}
-	if schemas.HasTotals(schema) { // a fictitious item has no forecast
+	if schema.Problem() == schemas.Totals { // a fictitious item has no forecast
 		return nil, nil
 	}
 	address := file.URL() + "/v2/models/" + url.PathEscape(model)
@@ -71,14 +71,14 @@ func predictExample(
 	e := &example{}
 	for _, c := range schema.Columns {
 		i := slices.IndexFunc(known.Inputs, func(in tensor) bool { return in.Name == c.Name })
-		enough := len(e.Inputs) >= maxExampleInputs || schema.Baskets
+		enough := len(e.Inputs) >= maxExampleInputs || schema.Problem().UsesLog()
 		if c.Entity {
 			e.Inputs = append(e.Inputs, tensor{c.Name, "BYTES", []int{1}, []any{exampleOwner}})
 			continue
 		}
 		c.Required = c.Required || c.Kind == schemas.Time && schema.History != nil
 		if i < 0 || c.Of != "" || c.Key && schema.History == nil || c.Owner || c.FromHistory ||
-			enough && !c.Required || schema.Baskets && !c.Feature() {
+			enough && !c.Required || schema.Problem().UsesLog() && !c.Feature() {
 			continue
 		}
 		if value := exampleValue(c, known.Inputs[i].Datatype); value != nil {
@@ -86,7 +86,7 @@ func predictExample(
 		}
 	}
 	// The fictitious customer has no purchases, so ask what goes with an item.
-	if schema.Baskets {
+	if schema.Problem().UsesLog() {
 		label := schema.LabelColumn()
 		e.Inputs = append(e.Inputs, tensor{schemas.PurchaseHistory(schema).Name, "BYTES", []int{1},
 			[]any{schemas.ToText(label, []float64{label.Min})}})
@@ -102,7 +102,7 @@ func predictExample(
 	} else {
 		e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
 	}
-	if schemas.IsEventLog(schema) {
+	if schema.Problem() == schemas.Events {
 		e.postEvent = postEventCommand(file, schema)
 	}
 	request := map[string]any{"inputs": e.Inputs, "parameters": map[string]bool{"log": false}}
@@ -114,7 +114,7 @@ func predictExample(
 
 // predictArguments returns what follows the model in the usual `choir predict`. s may be nil.
 func predictArguments(s *schemas.Schema) string {
-	if !schemas.HasTotals(s) {
+	if s.Problem() != schemas.Totals {
 		return "FILE > scored.csv"
 	}
 	text := fmt.Sprint("--next ", totals.Horizon(s.History))

@@ -283,7 +283,7 @@ func (c *JoinCommand) printSummary(m *member) error {
 		early = " An operator can start that run early:\n  choir job continue " + m.Job
 	}
 	compare := fmt.Sprintf("  choir node compare%s %s", flag, m.Model)
-	if schemas.HasTextLabel(table) { // only a trainer can run such a model
+	if table.Problem() == schemas.Texts { // only a trainer can run such a model
 		compare = fmt.Sprintf("\nThe job needs a trainer in %s; see %s.", m.configPath(),
 			schemas.LanguageGuide)
 	}

@@ -40,15 +40,15 @@ func (t *terms) describeReleases(table *schemas.Schema) []string {
 	}
 	lines := []string{shared,
 		"a model can reveal the rows that trained it, even with secure aggregation or after an erasure"}
-	if schemas.HasTextLabel(table) {
+	if table.Problem() == schemas.Texts {
 		return []string{shared, job.TextDisclosure}
 	}
-	if schemas.IsEventLog(table) {
+	if table.Problem() == schemas.Events {
 		return append(lines, "an event model shows how many visitors chose each item over all parties, "+
 			"and which items follow each other; it contains no session id and no search term",
 			"after an erasure, the counts that fall between two releases show what that visitor chose")
 	}
-	if table.Baskets || schemas.PurchaseHistory(table) != nil {
+	if table.Problem().UsesLog() || schemas.PurchaseHistory(table) != nil {
 		lines = append(lines, "a basket model shows the exact number of customers per item over all "+
 			"parties, and which items sell together",
 			"after an erasure, the counts that fall between two releases show what that customer bought")
@@ -77,7 +77,7 @@ func (j invitedJob) describeLog(table *schemas.Schema) []string {
 	}
 	lines := []string{"inputs and predictions are kept sealed on this node, for 90 days plus any " +
 		"label delay", "anyone who may predict can fill the log"}
-	if schemas.HasTotals(table) {
+	if table.Problem() == schemas.Totals {
 		lines = append(lines, "forecasts are logged by series, step and lead time")
 	} else if slices.ContainsFunc(table.Columns, func(c schemas.Column) bool { return c.Owner }) {
 		named := "an owner"

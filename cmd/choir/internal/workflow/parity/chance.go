@@ -5,7 +5,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
-	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -24,7 +23,7 @@ type ChanceLevel struct {
 func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
 	const maxRows, maxFLOPs = 2000, 2e11
 	m, external := m.Native()
-	if external != nil || len(rows) == 0 || predictor.IsBaskets(m) {
+	if external != nil || len(rows) == 0 || m.Problem().UsesLog() {
 		return nil, nil
 	}
 	t, err := task.OfModel(m)

@@ -68,7 +68,7 @@ func (q query) feature(k int) any {
 // arrivalDelay returns how long a row stays away from its node. A model must not train on the rows
 // between a forecast and its time.
 func arrivalDelay(s *schemas.Schema) time.Duration {
-	if !schemas.IsForecast(s) {
+	if !s.Problem().IsForecast() {
 		return schemas.LabelDelay(s)
 	}
 	horizon, step := schemas.HorizonAndStep(s.History)

@@ -109,7 +109,7 @@ func Read(s Source) (*File, error) {
 		return nil, err
 	}
 	f.Skipped.Warnings = append(f.Skipped.Warnings, warning...)
-	if schemas.HasTotals(s.Schema) { // the lines of a step stay together
+	if s.Schema.Problem() == schemas.Totals { // the lines of a step stay together
 		f.stepStart = totals.StepStarts(s.Schema)
 		days := totals.NewDays(s.Schema, time.Now())
 		for i := range rows {
@@ -294,7 +294,7 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 			len(groups), s.Nodes), "omit --nodes-by or --nodes")
 	case s.NodesBy != "":
 		n = cmp.Or(s.Nodes, len(groups))
-	case schemas.IsForecast(s.Schema): // a series cannot be divided
+	case s.Schema.Problem().IsForecast(): // a series cannot be divided
 		n = min(n, len(groups))
 	case len(groups) < 2:
 		rng := rand.New(rand.NewPCG(s.Seed, 0))

@@ -40,7 +40,7 @@ func NewPlayer(
 ) (_ *Player, err error) {
 	p := &Player{
 		calibration: jobspec.Declare(c.Job.Spec).Privacy.Protects() && eval.HasMeanRatio(schema)}
-	if c.trainsBaskets() && !schemas.IsEventLog(schema) {
+	if c.trainsBaskets() && schema.Problem() != schemas.Events {
 		for range nodes {
 			p.orders = append(p.orders, newOrders(schema))
 		}

@@ -45,16 +45,16 @@ type Config struct {
 	OnUpload func(node string)
 }
 
-func (c Config) trainsBaskets() bool { return jobspec.Declare(c.Job.Spec).Family.Baskets }
+func (c Config) trainsBaskets() bool { return jobspec.Declare(c.Job.Spec).Family.UsesLog }
 
 // Run replays a whole file. It removes the nodes' directories before it returns.
 func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
-	c.Feedback = c.Feedback && !schemas.HasTotals(f.source.Schema)
+	c.Feedback = c.Feedback && f.source.Schema.Problem() != schemas.Totals
 	if c.Feedback && arrivalDelay(f.source.Schema) > 0 {
 		return nil, usererr.Usage("--feedback cannot be used with a label delay or a horizon of "+
 			"several steps, because nodes keep their predictions for only a day", "omit --feedback")
 	}
-	events := schemas.IsEventLog(f.source.Schema)
+	events := f.source.Schema.Problem() == schemas.Events
 	if events {
 		if err = f.checkEvents(c); err == nil {
 			f, err = f.byVisitor()

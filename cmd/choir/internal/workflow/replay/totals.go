@@ -142,7 +142,7 @@ func (t *table) planSetter(
 // overlap starts an import with the last line of the previous one, as overlapping exports do. The
 // node then knows that nothing was sold between the two.
 func (m *Member) overlap(t *table, lines []Row) []Row {
-	if len(lines) == 0 || !schemas.HasTotals(t.schema) {
+	if len(lines) == 0 || t.schema.Problem() != schemas.Totals {
 		return lines
 	}
 	if m.lastLine != nil {

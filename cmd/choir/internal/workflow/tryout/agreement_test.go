@@ -64,12 +64,13 @@ func TestCallersAgreeOnTheSameBaskets(t *testing.T) {
 		"a lead needs more rows":  {60, .3, .12, scorecard.TooFewRows},
 		"too few baskets":         {49, .9, .9, scorecard.TooFewRows},
 	} {
-		for _, kind := range []schemas.Kind{basket.Kind, basket.EventKind} {
+		for _, problem := range []schemas.Problem{schemas.Baskets, schemas.Events} {
+			kind := problem.TaskKind(schemas.ID)
 			t.Run(name+"/"+string(kind), func(t *testing.T) {
 				served := outcomes(c.baskets, c.whole, c.unseen, .02)
 				b := &basketTrial{trial: trial{nodes: make([]node, 1)}, shopLog: &purchaseLog{},
 					served: [][]basket.Outcome{served}, alone: [][]basket.Outcome{served}}
-				if kind == basket.EventKind {
+				if problem == schemas.Events {
 					b.Config = eventConfig(t)
 					b.shopLog = &eventLog{}
 					for i := range served {

@@ -76,7 +76,7 @@ func runBaskets(ctx context.Context, c Config) (*Result, error) {
 
 // readLog also returns the number of rows that the label delay leaves out.
 func (c Config) readLog() (_ shopLog, immature int, _ error) {
-	if schemas.IsEventLog(c.Schema) {
+	if c.Schema.Problem() == schemas.Events {
 		e, err := c.readEvents()
 		return e, 0, err
 	}

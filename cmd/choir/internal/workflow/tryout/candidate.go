@@ -32,7 +32,7 @@ func candidates(d *dataset.Dataset) []candidate {
 		trees.job.Architecture.Name = model.TreesName
 		all = append(all, trees)
 	}
-	if schemas.HasTotals(d.Schema) { // only trees learn a correction to the smoothed forecast
+	if d.Schema.Problem() == schemas.Totals { // only trees learn a correction to the smoothed forecast
 		all = all[len(all)-1:]
 	}
 	if d.LabelKind() == schemas.Numeric {

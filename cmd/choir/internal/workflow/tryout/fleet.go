@@ -63,7 +63,7 @@ type shard struct {
 // loadFleet reads the rows, assigns them to nodes, and splits each node's rows into training,
 // validation and test rows.
 func loadFleet(c Config) (*fleet, error) {
-	if schemas.HasTotals(c.Schema) {
+	if c.Schema.Problem() == schemas.Totals {
 		return loadTotals(c)
 	}
 	all, err := c.readRecords()

@@ -44,7 +44,7 @@ func (f *fleet) forecast(schema *schemas.Schema, all []*record) {
 	}
 	f.series = new(*f.series) // each fleet records its own forecasts
 	horizon, step := f.series.step, f.series.step
-	if schemas.IsForecast(schema) {
+	if schema.Problem().IsForecast() {
 		horizon, step = schemas.HorizonAndStep(schema.History)
 	}
 	f.series.Horizon = series.Format(horizon)

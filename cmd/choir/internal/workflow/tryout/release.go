@@ -16,7 +16,6 @@ import (
 	"choir.example/internal/eval/nodesample"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
-	"choir.example/internal/predict/predictor"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
@@ -70,14 +69,14 @@ func CompareRelease(
 	r.Release = &Release{Node: s.Node, Model: m.Name, Version: s.Version, Reserved: s.Reserved,
 		truncated: s.Truncated, Live: cmp.Or(s.Live.Logged, s.Live.Headline)}
 	switch {
-	case !predictor.IsBaskets(m) && needsRecord(s):
+	case !m.Problem().UsesLog() && needsRecord(s):
 		r.concludeFromRecord(schema, s.Live)
 		return r, nil
 	case len(s.Splits[nodesample.Test].Rows)+len(s.Served) == 0:
 		return nil, usererr.WithHint(fmt.Errorf("there are too few test rows to compare the models: "+
 			"node %s has none that release %d of %s has not seen", s.Node, s.Version, m.Name),
 			r.Release.moreRows(schema))
-	case predictor.IsBaskets(m):
+	case m.Problem().UsesLog():
 		r.compareBaskets(&basketTrial{trial: trial{Config: c, name: r.Best},
 			served: [][]basket.Outcome{s.Served}, alone: [][]basket.Outcome{s.Local}})
 		return r, nil

@@ -32,7 +32,7 @@ type Series struct {
 // findSeries detects time series in records with a numeric label, and sets each record's series
 // number. It returns nil if the records are not time series.
 func (c Config) findSeries(records []*record) *Series {
-	if c.Schema.LabelColumn().Kind != schemas.Numeric || schemas.HasTotals(c.Schema) ||
+	if c.Schema.LabelColumn().Kind != schemas.Numeric || c.Schema.Problem() == schemas.Totals ||
 		areOrderLines(c.Schema, records) {
 		return declaredSeries(c.Schema, records)
 	}

@@ -118,7 +118,7 @@ func (t *basketTrial) compareOn(part scorecard.Slice, level float64) *Slice {
 		Local: part.NDCG(alone), Pooled: part.NDCG(t.central),
 		Popularity: part.NDCG(scorecard.Popularity.Of(alone)),
 		Baseline:   strongest.Name, baseline: strongest.Of,
-		events: schemas.IsEventLog(t.Schema)}
+		events: t.Schema.Problem() == schemas.Events}
 	if own := scorecard.LogOf(t.Schema).Own; slices.Contains(part.Baselines, own) {
 		s.BuyAgain = part.NDCG(own.Of(alone))
 	}

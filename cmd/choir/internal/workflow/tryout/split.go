@@ -179,7 +179,7 @@ func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) 
 		}
 	}
 	switch {
-	case 2*spanning > len(shards), spanning > 0 && schemas.HasTotals(s):
+	case 2*spanning > len(shards), spanning > 0 && s.Problem() == schemas.Totals:
 		t.From, cuts = cal.format(common), slices.Repeat([]float64{common}, len(shards))
 	case 2*dividing <= len(shards):
 		return nil

@@ -59,7 +59,7 @@ func (r *Result) SplitNotes() (all []string) {
 		all = append(all, fmt.Sprintf("The validation rows are those of every fifth %s (splitBy: %s).",
 			cmp.Or(unit, "period"), by))
 	}
-	if k := schemas.GroupIndex(s); k >= 0 && !schemas.HasTotals(s) {
+	if k := schemas.GroupIndex(s); k >= 0 && s.Problem() != schemas.Totals {
 		all = append(all, fmt.Sprintf("Rows with the same %s share their split.", s.Columns[k].Name))
 	}
 	if r.Rows.Immature > 0 {
@@ -100,7 +100,7 @@ func (r *Result) SplitNotes() (all []string) {
 
 // Ahead says how far ahead the test rows of time series are forecast.
 func (r *Result) Ahead() string {
-	if schemas.HasTotals(r.BestModel.data.Schema) {
+	if r.BestModel.data.Schema.Problem() == schemas.Totals {
 		return "up to " + r.Series.Horizon
 	}
 	return r.Series.Horizon

@@ -203,7 +203,7 @@ type Node struct {
 // Run trains and compares all models that suit the rows. It returns an error if none of them can be
 // trained.
 func Run(ctx context.Context, c Config) (*Result, error) {
-	if c.Schema.Baskets {
+	if c.Schema.Problem().UsesLog() {
 		return runBaskets(ctx, c)
 	}
 	if err := checkLabelKind(c.Schema); err != nil {

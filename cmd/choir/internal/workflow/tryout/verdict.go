@@ -205,7 +205,7 @@ func (r *Result) Reason() string {
 			"classes. Try again with more rows.", scorecard.MinGroups)
 	case r.Outcome == tooFewRows:
 		return "Try again with more rows."
-	case r.Outcome == baselineWins && schemas.HasTotals(r.BestModel.data.Schema) &&
+	case r.Outcome == baselineWins && r.BestModel.data.Schema.Problem() == schemas.Totals &&
 		!r.GainOverBaseline.ClearlyBelow():
 		return trivial + " The model corrects exponential smoothing, and found little to correct. " +
 			"Inputs that are planned in advance, such as discounts, may help."

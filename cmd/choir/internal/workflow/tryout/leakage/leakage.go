@@ -105,7 +105,7 @@ func candidates(d *infer.Draft) (inputs, dates []schemas.Column) {
 		return nil, nil
 	}
 	for _, c := range s.Columns {
-		if schemas.HasTotals(s) && !slices.Contains(s.History.Plans, c.Name) {
+		if s.Problem() == schemas.Totals && !slices.Contains(s.History.Plans, c.Name) {
 			continue // attributes are known in advance
 		}
 		// An entity that is assigned after the outcome, such as a courier, leaks through its history.
@@ -115,7 +115,7 @@ func candidates(d *infer.Draft) (inputs, dates []schemas.Column) {
 		}
 	}
 	for _, c := range d.Ignored {
-		if c.As != nil && c.As.Since != "" && !schemas.IsForecast(s) {
+		if c.As != nil && c.As.Since != "" && !s.Problem().IsForecast() {
 			dates = append(dates, *c.As)
 		}
 	}
@@ -133,7 +133,7 @@ func (r *Report) apply(d *infer.Draft) error {
 	for _, name := range r.Added {
 		infer.Include(d, name, "a planned date that open rows have too")
 	}
-	if d.Schema.Features() == 0 && !schemas.IsForecast(d.Schema) {
+	if d.Schema.Features() == 0 && !d.Schema.Problem().IsForecast() {
 		return fmt.Errorf("%w for predicting %s, because these columns are filled in only after the "+
 			"outcome: %s", ErrNoInputs, d.Schema.Label, columnsOf(r.Excluded))
 	}
