@@ -160,6 +160,20 @@ func TestBasketsBesideLocalModel(t *testing.T) {
 	})
 }
 
+// As in choir try and choir node compare, the local model always uses the node's own sales.
+func TestLocalBasketModelIgnoresPersonalise(t *testing.T) {
+	var local []float64
+	for _, personalise := range []*bool{nil, new(false)} {
+		withGrocer(t, personalise, func(t *testing.T, g *grocer) {
+			g.sell(200, func(int) int { return 101 })
+			local = append(local, *g.evaluate().Baskets.All.Local)
+		})
+	}
+	if local[0] != local[1] {
+		t.Errorf("the local model has %v by default, but %v with personalise: false", local[0], local[1])
+	}
+}
+
 func TestLiveBasketsAreCountedOnce(t *testing.T) {
 	withGrocer(t, nil, func(t *testing.T, g *grocer) {
 		for _, step := range []struct {

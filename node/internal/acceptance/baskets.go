@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/model"
@@ -192,7 +193,7 @@ func (e *Evaluator) validateBaskets(
 	if found == nil || !withLocal || ctx.Err() != nil {
 		return found, context.Cause(ctx)
 	}
-	local := basket.NewRecommender(basket.Fit(log), log, served.Options)
+	local := scorecard.LocalRecommender(log, served.Repeats)
 	local.Pause = served.Pause
 	for i, s := range basketMetrics(local.Validate()).Slices() {
 		if s.Count() > 0 {

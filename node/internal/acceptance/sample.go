@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/nodesample"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -126,8 +127,7 @@ func (e *Evaluator) testBaskets(
 		if len(served) == 0 || ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		alone := basket.NewRecommender(basket.Fit(log), log,
-			basket.Options{Local: true, Repeats: federated.Repeats})
+		alone := scorecard.LocalRecommender(log, federated.Repeats)
 		alone.Pause = federated.Pause
 		alone.Tune()
 		local = alone.TestUnseen(maxTestBaskets)
