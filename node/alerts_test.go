@@ -28,7 +28,7 @@ func wantAlert(t *testing.T, n *Node, want string) {
 		func(a Alert) bool { return a.Code == "disk" })
 	if got == nil || len(got) != min(len(want), 1) ||
 		want != "" && !strings.HasPrefix(got[0].Code+": "+got[0].Text, want) {
-		t.Errorf("alerts %q, want %q", got, want)
+		t.Errorf("alerts %+v, want %q", got, want)
 	}
 }
 
