@@ -66,8 +66,10 @@ func (c operatorsService) GetRelease(
 // histograms.
 func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, error) {
 	rel, ok := c.replica.State().Release(req.Model, req.Version)
-	if served, serves := c.replica.State().Newest(req.Model); req.Version == 0 && rel.Hold != nil && serves {
-		rel = served
+	if req.Version == 0 && rel.Hold != nil {
+		if served, serves := c.replica.State().Newest(req.Model); serves {
+			rel = served
+		}
 	}
 	if !ok && req.Version == 0 {
 		return nil, status.Errorf(codes.NotFound,

@@ -93,7 +93,7 @@ func TestSevenDaysOfShops(t *testing.T) {
 	released, each := uint64(0), 20
 	for day := 1; day <= 7; day++ {
 		s := untilRests(t, ctx, f, day)
-		stays := strings.Contains(s.Reason, "the release before stays")
+		stays := s.Held > 0
 		t.Logf("day %d: release %d (%s)", day, s.Release, s.Reason)
 		if stays == (s.Release > released) ||
 			stays != (day == 4) {

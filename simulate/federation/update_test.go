@@ -273,7 +273,7 @@ func TestUpdateMustBeatTheServedRelease(t *testing.T) {
 		})})
 		for range 2 {
 			if lost := s.rests(); lost.Release != first.Release ||
-				!strings.Contains(lost.Reason, "the release before stays") {
+				!strings.Contains(lost.Reason, "held, because it is clearly worse than release 1") {
 				s.t.Fatalf("release %d after %d: %s", lost.Release, first.Release, lost.Reason)
 			}
 		}
@@ -327,7 +327,7 @@ func TestUpdateFixesAJob(t *testing.T) {
 		u := s.send(&choirv1.SubmitJobRequest{
 			Update: s.recurring(narrow, withTrees, func(d *job.Description) { d.Every *= 2 })})
 		cured := s.rests()
-		if !u.Replaces || cured.Release <= held ||
+		if u.Replaces || u.Held != "" || cured.Release <= held ||
 			time.Until(time.UnixMilli(cured.NextRunMs)) < updatedEvery*3/2 {
 			t.Errorf("%v: release %d after %d: %s", u, cured.Release, held, cured.Reason)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
@@ -88,7 +87,7 @@ func (p *ParsedJob) whyIncomparable(s *state.State, r state.Release, m *model.Mo
 		return why
 	}
 	// A recommender of baskets is evaluated with its own catalogue.
-	if value := review.DroppedLabel(p.Schema, m.Schema); value != "" && !p.Declared.Family.Baskets {
+	if value := review.DroppedLabel(p.Schema, m.Schema); value != "" && !p.Declared.Family.UsesLog {
 		return fmt.Sprintf("it predicts %.40q, which the job's schema does not list", value)
 	}
 	switch {
@@ -110,7 +109,7 @@ func (p *ParsedJob) whyOtherKind(m *model.Model) string {
 	// An adapter's architecture includes a digest of its configuration and base model.
 	case !native && !sameParameters(p.Network, m.Network):
 		return "an external trainer can run only its own architecture"
-	case own.Baskets != other.Baskets || schemas.IsEventLog(p.Schema) != schemas.IsEventLog(m.Schema):
+	case own.UsesLog != other.UsesLog || own.UsesLog && p.Schema.Problem() != m.Schema.Problem():
 		return "it is another kind of model"
 	case p.Network.Repeats() != m.Network.Repeats():
 		return "only one of the two recommends items that a customer already has"

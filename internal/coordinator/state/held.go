@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
@@ -68,8 +69,7 @@ func (r Release) WhyHeld() *reasons.Reason {
 	if r.Hold == nil {
 		return nil
 	}
-	return reasons.New(reasons.ReleaseHeld, r.Version, r.Hold.Why,
-		reasons.New(reasons.FixRelease, r.Version, r.Model))
+	return releasegate.Explain(r.Model, r.Version, r.Hold.Why)
 }
 
 // HeldRelease returns the release of the job's last run if it is still held and has its files.

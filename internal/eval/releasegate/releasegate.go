@@ -80,6 +80,11 @@ func Check(t task.Task, own Score, served *Served) *reasons.Reason {
 	return belowBaseline(t, own)
 }
 
+// Explain says that a release is held, why, and how to publish it. The result is for display only.
+func Explain(name string, version uint64, why *reasons.Reason) *reasons.Reason {
+	return reasons.New(reasons.ReleaseHeld, version, why, reasons.New(reasons.FixRelease, version, name))
+}
+
 // trails reports whether model a is clearly worse than model b, and the index of the metric that
 // shows it. `gain` is the loss of b minus that of a.
 func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool) {

@@ -10,7 +10,7 @@ import (
 // ZoneNote says how times are read if the job derives inputs from a time column that has no time
 // zone. It returns "" for other jobs.
 func (s *Submission) ZoneNote() string {
-	if s.schema == nil || s.schema.Zone() != "" || schemas.HasTotals(s.schema) {
+	if s.schema == nil || s.schema.Zone() != "" || s.schema.Problem() == schemas.Totals {
 		return ""
 	}
 	at := slices.IndexFunc(s.schema.Columns, func(c schemas.Column) bool { return c.Part != "" })

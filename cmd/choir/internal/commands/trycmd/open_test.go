@@ -66,7 +66,7 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 	}
 	stdout, stderr := try(&Command{Open: []string{"open.csv"}})
 	want(stderr, "known only afterwards: absent from", "known only afterwards: constant in all")
-	want(stdout, "The model is better than the baseline")
+	want(stdout, "The test has 40 rows, but a verdict needs 50")
 	want(file("report.html"), "Most important inputs: kg ",
 		"the probability that rating is angry.")
 	want(file("report.html"), "only afterwards: parcel, fee")
