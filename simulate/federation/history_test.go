@@ -338,7 +338,11 @@ func TestUpdatesOfHistoryAreServed(t *testing.T) {
 				t.Errorf("got %v, want %s", changes, c[1])
 			}
 			before := release
-			if release = s.servesNextRun(); release == before {
+			serve := s.servesNextRun
+			if req.Narrow { // the history was known in time, so the gate compares the two models
+				serve = s.servesHeldRun
+			}
+			if release = serve(); release == before {
 				t.Errorf("%s: %s", c[1], s.job("job").Reason)
 			}
 		}
