@@ -81,7 +81,7 @@ func liveEncoders(s *state.State) (ids []state.Digest) {
 	}
 	for _, rs := range s.Releases {
 		for _, rel := range rs {
-			if len(rel.Encoders) > 0 && !rel.Deleted && rel.Withheld() == "" {
+			if len(rel.Encoders) > 0 && !rel.Deleted && (rel.Withheld() == "" || rel.Hold != nil) {
 				ids = append(ids, rel.Encoders...)
 			}
 		}

@@ -126,19 +126,41 @@ func TestTheGateHoldsAWorseModelOfANewJob(t *testing.T) {
 	}
 }
 
-// A leaky model never beats its repair.
+// A leaky model never beats the job update that repairs it. A new job may ignore the column for
+// another reason, so it is compared until the leaky release is gone.
 func TestTheGateIgnoresAReleaseThatReadsALateColumn(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 2, 1, 2, func(s *shops) {
-		s.train("leaky", channels(8))
+		s.train("job", channels(8), daily)
 		repaired := channels(8)
 		repaired.Columns = repaired.Columns[1:]
 		repaired.Ignore = []string{"channel"}
-		status, warnings := s.train("repair", repaired)
-		if status.Release != 2 || !strings.Contains(warnings, "reads channel") {
-			s.t.Fatalf("released %d: %s; %s", status.Release, status.Reason, warnings)
+		status, warnings := s.train("other", repaired)
+		if status.Held != 2 || !strings.Contains(warnings, "reads channel, which the job ignores") {
+			s.t.Fatalf("held %d: %s; %s", status.Held, status.Reason, warnings)
 		}
-		s.serves(far, 2, time.Minute)
+		update := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(repaired, daily), Narrow: true})
+		if !update.Replaces {
+			s.t.Error(update)
+		}
+		_, err := s.Operator().ControlJob(s.t.Context(),
+			&choirv1.ControlJobRequest{Name: "job", Action: "continue"})
+		s.must(err)
+		s.serves(far, 3, 5*time.Minute)
+	}, withChannels(800, 200))
+}
+
+// The job's earlier release is both its rival and its best round.
+func TestTheGateComparesAContinuedJobWithItsOwnRelease(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 4, 1, 2, func(s *shops) {
+		s.train("job", channels(8), func(d *job.Description) { d.Release = "last" })
+		for version := uint64(2); version <= 4; version++ {
+			_, err := s.Operator().ControlJob(s.t.Context(),
+				&choirv1.ControlJobRequest{Name: "job", Action: "continue", Rounds: 2})
+			s.must(err)
+			s.serves(far, version, 5*time.Minute)
+		}
 	}, withChannels(800, 200))
 }
 

@@ -21,13 +21,16 @@ func CannotHoldOut(speaks uint32) bool { return speaks > 0 && !protocol.OwnBackt
 // mustSkipBacktest reports whether a backtest would need a node that cannot take part. The job then
 // makes none, so that it never waits for an upgrade.
 func mustSkipBacktest(s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses) bool {
-	if !j.IsBacktesting() {
-		return false
-	}
+	return j.IsBacktesting() && olderNode(s, spec, all, protocol.OwnBacktests) != ""
+}
+
+// olderNode returns an online node that a job would invite and that lacks a feature, or "".
+func olderNode(s *state.State, spec *choirv1.JobSpec, all presence.Statuses, f protocol.Feature) string {
 	for _, name := range s.Eligible(spec) {
-		if one := all[name]; one.Present() && exclusionReason(spec, one) == nil && CannotHoldOut(one.Protocol) {
-			return true
+		one := all[name]
+		if one.Present() && exclusionReason(spec, one) == nil && one.Protocol > 0 && !f.In(one.Protocol) {
+			return name
 		}
 	}
-	return false
+	return ""
 }

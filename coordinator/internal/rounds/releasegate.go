@@ -90,7 +90,8 @@ func (rs *Rounds) withRival(
 	ctx context.Context, j *state.Job, p *ParsedJob, own []*choirv1.Variant,
 ) ([]*choirv1.Variant, error) {
 	served := j.Served
-	if s := rs.Replica.State(); served.IsZero() && protocol.ReleaseGate.In(s.Speaks()) {
+	s := rs.Replica.State()
+	if served.IsZero() && !j.IsBacktesting() && protocol.ReleaseGate.In(s.Speaks()) {
 		r, err := rs.rivalOf(ctx, s, p)
 		if err != nil {
 			return nil, err
@@ -107,8 +108,7 @@ func (rs *Rounds) withRival(
 }
 
 // AnnounceGate returns what an operator should know about the release gate before a new job trains,
-// or "". If nodes must read more than the job's rows to evaluate the served model, it makes the job
-// require nodes that can.
+// or "".
 func (rs *Rounds) AnnounceGate(ctx context.Context, spec *choirv1.JobSpec) (string, error) {
 	s := rs.Replica.State()
 	_, serves := s.Newest(spec.Model)
@@ -121,9 +121,6 @@ func (rs *Rounds) AnnounceGate(ctx context.Context, spec *choirv1.JobSpec) (stri
 		return "", err
 	}
 	r, err := rs.rivalOf(ctx, s, p)
-	if r.readsMore {
-		spec.Protocol = max(spec.Protocol, protocol.ReleaseGate.Version())
-	}
 	switch {
 	case r.late != "":
 		return fmt.Sprintf("release %d of %s reads %s, which the job does not know at prediction time, so "+
@@ -131,6 +128,9 @@ func (rs *Rounds) AnnounceGate(ctx context.Context, spec *choirv1.JobSpec) (stri
 	case r.incomparable != "":
 		return fmt.Sprintf("the job's model will be held until you release it, because it cannot be "+
 			"compared with release %d of %s: %s", r.Version, r.Model, r.incomparable), err
+	case r.ignored != "":
+		return fmt.Sprintf("release %d of %s reads %s, which the job ignores. If that column is known only "+
+			"afterwards, recall the release, or it may beat the job's model", r.Version, r.Model, r.ignored), err
 	}
 	return "", err
 }

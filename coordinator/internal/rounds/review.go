@@ -19,7 +19,7 @@ func (rs *Rounds) reviewed(plan *choirv1.OpenRound) []uint32 {
 	for _, id := range plan.Candidates {
 		candidates = append(candidates, state.Digest(id))
 	}
-	reviewed, _ := j.Reviewable(spec, candidates, plan.Sets, s.EndsWithRival(j, candidates))
+	reviewed, _ := j.Reviewable(spec, candidates, plan.Sets, plan.HasRival)
 	return reviewed
 }
 

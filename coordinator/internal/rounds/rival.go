@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -8,6 +9,7 @@ import (
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 )
@@ -22,8 +24,8 @@ type rival struct {
 	late string
 	// incomparable says why the two cannot be evaluated on the same rows. It is empty if they can.
 	incomparable string
-	// readsMore is true if the release reads columns or values that the job's schema lacks.
-	readsMore bool
+	// ignored is an input of the release that the job ignores, if any.
+	ignored string
 }
 
 func (r rival) blob() state.Digest {
@@ -49,16 +51,26 @@ func (rs *Rounds) rivalOf(ctx context.Context, s *state.State, p *ParsedJob) (r 
 	if err != nil {
 		return r, err
 	}
+	j := s.Jobs[p.spec.Name]
 	if p.Schema != nil && m.Schema != nil {
-		r.late = review.LateInput(p.Schema, m.Schema)
+		r.ignored = review.IgnoredInput(p.Schema, m.Schema)
+		r.late = review.LateHistory(p.Schema, m.Schema)
+	}
+	// A draft also ignores columns for other reasons, so only a job update shows that one is late.
+	if j != nil && (r.Job == j.Name || j.Update != nil || j.Updated != nil && j.Updated.Over == r.Version) {
+		r.late = cmp.Or(r.late, r.ignored)
 	}
 	if r.late != "" {
 		r.absent = true
 		return r, nil
 	}
 	r.incomparable = p.whyIncomparable(s, r.Release, m)
-	r.readsMore = r.incomparable == "" && p.Schema != nil && p.Declared.NodesEvaluate &&
-		review.OwnInputs(p.Schema, m.Schema) != nil
+	if r.incomparable == "" && j != nil && p.Schema != nil && p.Declared.NodesEvaluate &&
+		review.OwnInputs(p.Schema, m.Schema) != nil {
+		if name := olderNode(s, p.spec, rs.survey(ctx, s, j, p.spec), protocol.ReleaseGate); name != "" {
+			r.incomparable = "node " + name + " must be upgraded to evaluate it with its own inputs"
+		}
+	}
 	return r, nil
 }
 

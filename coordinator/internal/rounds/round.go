@@ -56,7 +56,7 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 		return nil, err
 	}
 	if plan.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
-		if plan.Candidates, err = rs.candidateBlobs(ctx, plan.Key); err != nil {
+		if err := rs.planCandidates(ctx, plan); err != nil {
 			return nil, err
 		}
 		plan.Reviewed = rs.reviewed(plan)

@@ -60,31 +60,32 @@ func validationRowsIn(sum *fedavg.Sum) uint64 {
 	return uint64(sum.Evaluations[0].Examples)
 }
 
-// candidateBlobs returns the models for an attempt at an evaluation round. Attempts whose sums are
-// added up must evaluate the same models.
-func (rs *Rounds) candidateBlobs(
-	ctx context.Context, key *choirv1.RoundKey,
-) (ids [][]byte, _ error) {
-	j := rs.Replica.State().Jobs[key.Job]
+// planCandidates lists the models of an evaluation round. Attempts that add to a subtotal evaluate the
+// same models as the earlier ones.
+func (rs *Rounds) planCandidates(ctx context.Context, plan *choirv1.OpenRound) error {
+	j := rs.Replica.State().Jobs[plan.Key.Job]
 	if j == nil {
-		return nil, state.ErrStale
+		return state.ErrStale
 	}
-	for _, id := range j.SubtotalOf(key.Round).Candidates {
-		ids = append(ids, id[:])
-	}
-	if len(ids) > 0 {
-		return ids, nil
+	if earlier := j.SubtotalOf(plan.Key.Round); len(earlier.Candidates) > 0 {
+		for _, id := range earlier.Candidates {
+			plan.Candidates = append(plan.Candidates, id[:])
+		}
+		plan.HasRival = earlier.HasRival
+		return nil
 	}
 	p, err := rs.ParsedJob(j)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	candidates, err := rs.candidates(ctx, j, p)
-	if err == nil {
-		candidates, err = rs.withRival(ctx, j, p, candidates)
+	own, err := rs.candidates(ctx, j, p)
+	if err != nil {
+		return err
 	}
-	for _, v := range candidates {
-		ids = append(ids, v.Blob)
+	all, err := rs.withRival(ctx, j, p, own)
+	for _, v := range all {
+		plan.Candidates = append(plan.Candidates, v.Blob)
 	}
-	return ids, err
+	plan.HasRival = len(all) > len(own) && j.Served.IsZero()
+	return err
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"choir.example/internal/eval/releasegate"
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
@@ -23,17 +22,20 @@ type Hold struct {
 	Approved bool `json:",omitempty"`
 }
 
-// EndsWithRival reports whether the last candidate of an evaluation round is a release that the job
-// need not outperform, and that only the release gate compares.
-func (s *State) EndsWithRival(j *Job, candidates []Digest) bool {
-	last := len(candidates) - 1
-	if !protocol.ReleaseGate.In(s.Speaks()) || last < 1 || !j.Served.IsZero() ||
-		candidates[last] == j.Best.Model {
-		return false
+// openRival records whether the last candidate of a new round is a release that the job need not
+// outperform, and that only the release gate compares.
+func (t *transition) openRival(j *Job, r *Round, c *choirv1.OpenRound) error {
+	r.HasRival = c.HasRival
+	if !c.HasRival {
+		return nil
 	}
-	_, ok := s.newest(j.MustSpec().Model,
-		func(r Release) bool { return r.Variants[0].Blob == candidates[last] })
-	return ok
+	last := len(r.Candidates) - 1
+	_, released := t.newest(j.MustSpec().Model,
+		func(old Release) bool { return last > 0 && old.Variants[0].Blob == r.Candidates[last] })
+	if !released || !j.Served.IsZero() {
+		return fmt.Errorf("%w: the last candidate of round %d is not a rival release", ErrFormat, r.Number)
+	}
+	return nil
 }
 
 // readHold returns the hold that the leader has decided on, or nil.

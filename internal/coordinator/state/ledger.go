@@ -131,6 +131,9 @@ func (s *State) BudgetSpent(j *Job) string {
 // HasNewModel reports whether a job has trained since its last release.
 func (s *State) HasNewModel(j *Job) bool {
 	last, _ := s.Made(j)
+	if j.Held > 0 {
+		last, _ = s.Release(j.MustSpec().Model, j.Held)
+	}
 	return j.Trained > last.Round
 }
 

@@ -123,7 +123,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	if err := j.resumeSubtotal(r); err != nil {
 		return err
 	}
-	r.HasRival = t.EndsWithRival(j, r.Candidates)
+	if err := t.openRival(j, r, c); err != nil {
+		return err
+	}
 	if err := j.openReview(spec, r, c); err != nil {
 		return err
 	}

@@ -69,6 +69,7 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.GateDecision.newest": protocol.ReleaseGate,
 	"choir.v1.GateDecision.reason": protocol.ReleaseGate,
 	"choir.v1.GateDecision.cause":  protocol.ReleaseGate,
+	"choir.v1.OpenRound.has_rival": protocol.ReleaseGate,
 	"choir.v1.RollBack.held":       protocol.ReleaseGate,
 	"choir.v1.Scorecard.worse":     protocol.ReleaseGate,
 

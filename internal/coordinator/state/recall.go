@@ -166,6 +166,9 @@ func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 		return false
 	case o.Recalls("", 0, j.Model, j.Served, j.Best.Model), s.sharesWeights(o, j.Model):
 		return true
+	// A recurring job leaves its held model only for a served release.
+	case j.Held > 0 && j.Served.IsZero() && s.recalledBy(spec.Model, j.Held) == o.Number:
+		return true
 	case j.Release == 0:
 		// The error is ignored because the digest was validated when the job was submitted.
 		first, _ := optionalDigest("start_model", spec.StartModel)

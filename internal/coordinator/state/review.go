@@ -17,7 +17,7 @@ import (
 //   - the model that is currently served, if there is one.
 //
 // The result is empty if the job does not support reviews. The `sets` argument says whether the job
-// starts to use fixed sets in this round, and `rival` is the result of State.EndsWithRival.
+// starts to use fixed sets in this round, and `rival` is Round.HasRival.
 func (j *Job) Reviewable(
 	spec *choirv1.JobSpec, candidates []Digest, sets, rival bool,
 ) (reviewed []uint32, againstServed bool) {

@@ -18,6 +18,7 @@ type subtotal struct {
 	Updates    uint32   // number of updates in Sum
 	Rows       uint64   // number of validation rows in Sum
 	Candidates []Digest `json:",omitempty"`
+	HasRival   bool     `json:",omitempty"` // see Round.HasRival
 	// The total is valid only for this round, and while the job has these terms and this served model.
 	Round         uint64
 	Terms, Served Digest
@@ -71,7 +72,7 @@ func (t *transition) addSum(
 	if partial {
 		r.Masks.Partial, j.Forgiven = true, r.Attempt
 		j.Subtotal = subtotal{Sum: sum, Updates: earlier + r.Count, Rows: c.SubtotalRows,
-			Candidates: r.Candidates, Round: r.Number, Terms: j.Terms, Served: j.Served}
+			Candidates: r.Candidates, HasRival: r.HasRival, Round: r.Number, Terms: j.Terms, Served: j.Served}
 	}
 	return nil
 }

@@ -63,8 +63,8 @@ func Check(t task.Task, own Score, served *Served) *reasons.Reason {
 	if served == nil {
 		return belowBaseline(t, own)
 	}
-	if !served.isKnown() {
-		return reasons.New(reasons.NotCompared, served.Version, "the nodes could not evaluate it")
+	if !served.isKnown() || own.Log == nil && served.Examples < own.Examples {
+		return reasons.New(reasons.NotCompared, served.Version, "some nodes could not evaluate it")
 	}
 	if i, worse := trails(t, own, served.Score, served.Gain); worse {
 		is, was := format.MetricPair(own.value(i), served.value(i))

@@ -11,29 +11,32 @@ import (
 // This file relates a job's schema to that of a served model which another job or a push has made.
 // Nodes give that model its own inputs on the job's rows, and score it with the job's label.
 
-// LateInput returns an input of the served model that the job treats as unknown at prediction time,
-// or "". Stored rows still hold it, so no model without it could match the served one.
-func LateInput(job, served *schemas.Schema) string {
+// IgnoredInput returns an input of the served model that the job's schema ignores, or "".
+func IgnoredInput(job, served *schemas.Schema) string {
 	if !schemas.NewTerms(job, served).Related() {
 		return ""
 	}
 	for _, c := range served.FeatureColumns() {
-		source := cmp.Or(c.Of, c.Name)
-		if slices.Contains(job.Ignore, source) || c.FromHistory && knowsLess(job, served) {
+		if source := cmp.Or(c.Of, c.Name); slices.Contains(job.Ignore, source) {
 			return source
 		}
 	}
 	return ""
 }
 
-// knowsLess reports whether the job's history ends earlier than the served model's.
-func knowsLess(job, served *schemas.Schema) bool {
-	if job.History == nil {
-		return false
+// LateHistory returns a history feature of the served model if the job's history ends earlier, or "".
+// Stored rows still yield that feature, so no model of the job could match the served one.
+func LateHistory(job, served *schemas.Schema) string {
+	first := slices.IndexFunc(served.Columns, func(c schemas.Column) bool { return c.FromHistory })
+	if first < 0 || job.History == nil || !schemas.NewTerms(job, served).Related() {
+		return ""
 	}
 	horizon, _ := schemas.HorizonAndStep(job.History)
 	servedHorizon, _ := schemas.HorizonAndStep(served.History)
-	return horizon > servedHorizon || schemas.LabelDelay(job) > schemas.LabelDelay(served)
+	if horizon > servedHorizon || schemas.LabelDelay(job) > schemas.LabelDelay(served) {
+		return served.Columns[first].Name
+	}
+	return ""
 }
 
 // WhyIncomparable says why nodes cannot evaluate the served model on the job's rows, or returns "".

@@ -163,16 +163,16 @@ func (r *Reader) Intersect(other *Reader) {
 // same label. It returns nil if the table cannot supply all of these rows in that schema.
 func (r *Reader) SameRowsAs(schema *schemas.Schema) (*Reader, error) {
 	own := r.snapshot.Schema()
-	if own.Grow { // a value that the schema does not list must not exclude its row
-		lenient := *schema
-		lenient.Columns = slices.Clone(schema.Columns)
-		for i := range lenient.Columns {
-			c := &lenient.Columns[i]
-			c.Required = c.Required && !(c.Feature() && c.Name != schema.Label)
-		}
-		schema = &lenient
+	// If the table allows it, a value that the schema does not list does not exclude its row.
+	lenient := *schema
+	lenient.Columns = slices.Clone(schema.Columns)
+	for i := range lenient.Columns {
+		c := &lenient.Columns[i]
+		c.Required = c.Required && (!c.Feature() || c.Name == schema.Label)
 	}
-	if store.Misfit(own, schema) != "" {
+	if store.Misfit(own, &lenient) == "" {
+		schema = &lenient
+	} else if store.Misfit(own, schema) != "" {
 		return nil, nil
 	}
 	other, err := r.As(schema)

@@ -75,6 +75,12 @@ func (w *Trainer) review(
 		return e, err
 	}
 	var ages [review.Bands]eval.Sample
+	if rows == nil { // without its inputs, the served model would seem worse than it is
+		r.periods = nil
+		clear(r.evalLosses)
+		r.add(t, ages, nil, loss.MinEffect())
+		return e, nil
+	}
 	var losses, kept []float32
 	dated, byPeriod := rows.DatedSchema(), eval.ByPeriod{}
 	periods, clusters := schemas.PeriodsOf(dated), schemas.NewClusterCounter(dated)
@@ -112,7 +118,8 @@ func (w *Trainer) review(
 }
 
 // lossOnOwnInputs returns the loss of model m, and the reader of the rows to pass to it. These are the
-// job's rows. If m reads columns or values that the job's schema lacks, they have m's own inputs.
+// job's rows. If m reads columns or values that the job's schema lacks, they have m's own inputs. The
+// reader is nil if the table cannot supply those.
 func (w *Trainer) lossOnOwnInputs(
 	s *ParsedJob, m *model.Model, p task.Predictor, unit *schemas.Statistics,
 ) (*examples.Reader, *review.Loss, error) {
@@ -121,10 +128,8 @@ func (w *Trainer) lossOnOwnInputs(
 		if err != nil {
 			return nil, nil, err
 		}
-		if rows != nil {
-			loss, err := review.NewLossOn(inputs, m, p, unit)
-			return rows, loss, err
-		}
+		loss, err := review.NewLossOn(inputs, m, p, unit)
+		return rows, loss, err
 	}
 	loss, err := review.NewLossAs(m, p, unit)
 	return w.rows, loss, err

@@ -15289,6 +15289,7 @@ type OpenRound struct {
 	BaselineCounts bool     `protobuf:"varint,190,opt,name=baseline_counts,json=baselineCounts,proto3" json:"baseline_counts,omitempty"` // see Task.baseline_counts
 	Scorecards     bool     `protobuf:"varint,191,opt,name=scorecards,proto3" json:"scorecards,omitempty"`                               // see Task.scorecards
 	Devices        []string `protobuf:"bytes,220,rep,name=devices,proto3" json:"devices,omitempty"`                                      // in a masked job for devices, the sorted cohort
+	HasRival       bool     `protobuf:"varint,221,opt,name=has_rival,json=hasRival,proto3" json:"has_rival,omitempty"`                   // true if the last candidate is a release that only the release gate compares
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -15440,6 +15441,13 @@ func (x *OpenRound) GetDevices() []string {
 		return x.Devices
 	}
 	return nil
+}
+
+func (x *OpenRound) GetHasRival() bool {
+	if x != nil {
+		return x.HasRival
+	}
+	return false
 }
 
 // AdmitDevices adds devices that have checked in to the cohort of an open, unmasked round.
@@ -22820,7 +22828,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\x8e\x04\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xac\x04\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -22844,7 +22852,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"scorecards\x18\xbf\x01 \x01(\bR\n" +
 	"scorecards\x12\x19\n" +
-	"\adevices\x18\xdc\x01 \x03(\tR\adevices\"{\n" +
+	"\adevices\x18\xdc\x01 \x03(\tR\adevices\x12\x1c\n" +
+	"\thas_rival\x18\xdd\x01 \x01(\bR\bhasRival\"{\n" +
 	"\fAdmitDevices\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
