@@ -110,28 +110,29 @@ func TestTextLabel(t *testing.T) {
 	s.choir("feedback", decode[struct{ ID string }](t, body).ID, "tea tea tea cake", "--config", "n1.yaml")
 	s.prints("data show --owner eve --config n1.yaml", "tea tea tea cake")
 
-	// The node rejects a worse release, until a rollback orders it. A failure is not a loss.
-	write(t, s.path("broken"), "")
+	// The gate holds a worse model, until an operator releases it.
 	s.submitText("worse", job+external+"rounds: 1\nsettings: {to: -2}\n")
-	s.prints("job watch worse", "release 2")
+	s.refuses("its loss is 1.6", "job", "watch", "worse")
+	s.prints("predict tags order=Ann --config n1.yaml", "tea for Ann")
+
+	// The node rejects a release that its trainer cannot evaluate, and tries again later.
+	write(t, s.path("broken"), "")
+	s.submitText("equal", job+external)
+	s.prints("job watch equal", "release 3")
 	s.until(tier.Timeout, "the trainer failed to evaluate it", "node", "status", "--config", "n1.yaml")
 	if err := os.Remove(s.path("broken")); err != nil {
 		t.Fatal(err)
 	}
 	s.procs["n1"].kill() // or the next try would take ten minutes
 	s.again("n1")
-	s.until(tier.Timeout, "its loss on this node's validation rows is 1.6",
-		"node", "status", "--config", "n1.yaml")
-	s.prints("predict tags order=Ann --config n1.yaml", "tea for Ann")
-	s.choir("model", "rollback", "tags", "--to", "1")
 	s.serves("n1", "tags", 3)
-	s.choir("model", "rollback", "tags", "--to", "2")
+	s.choir("model", "release", "tags", "--version", "2")
 	s.serves("n1", "tags", 4)
 	s.procs["n1"].kill()
 	s.again("n1")
 	s.ready("n1")
 	if code, body := s.chat("n1", "private Bob"); code != 200 || !strings.Contains(body, "cake for") {
-		t.Errorf("after a rollback and a restart: %d %s", code, body)
+		t.Errorf("after a restart: %d %s", code, body)
 	}
 	if code, body := s.chat("n1", "private crash"); code != 500 || strings.Contains(body, "private") {
 		t.Errorf("a failing generator: %d %s", code, body)

@@ -22,5 +22,8 @@ func ForPush(
 		d.Inputs = inputs
 	}
 	d.Unseen, d.Alert, d.Unsure = m.Unseen, m.Alert, m.Unsure
+	if m.Problem().UsesLog() { // as in a job, each node adds its own counts
+		d.Personalise = new(true)
+	}
 	return d
 }

@@ -159,6 +159,7 @@ const (
 	ReleaseHeld       Code = "RELEASE_HELD"
 	WorseThanServed   Code = "WORSE_THAN_SERVED"
 	WorseThanBaseline Code = "WORSE_THAN_BASELINE"
+	WorseOnRecentRows Code = "WORSE_ON_RECENT_ROWS"
 	NotCompared       Code = "NOT_COMPARED"
 	FixRelease        Code = "FIX_RELEASE"
 )

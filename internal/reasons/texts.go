@@ -149,8 +149,10 @@ var texts = map[Code]string{
 	ReleaseHeld:       "release %s is held, because %s; %s",
 	WorseThanServed:   "it is clearly worse than release %s: its %s is %s against %s on the same %s",
 	WorseThanBaseline: "it is clearly worse than %s: its %s is %s against %s",
-	NotCompared:       "it cannot be compared with release %s: %s",
-	FixRelease:        "to serve release %s of %s anyway",
+	WorseOnRecentRows: "it is clearly worse than release %s on the newest %s; that release was trained " +
+		"on recent rows only, because older ones differ",
+	NotCompared: "it cannot be compared with release %s: %s",
+	FixRelease:  "to serve release %s of %s anyway",
 
 	AtBaseline:    "the model is not clearly better than %s on %s",
 	BelowBaseline: "the model is clearly worse than %s on %s",

@@ -86,7 +86,11 @@ func (s *shops) lossOf(customer, terminal int) float64 {
 
 func (s *shops) servesNextRun() uint64 {
 	s.t.Helper()
-	release := s.rests().Release
+	status := s.rests()
+	if status.Held > 0 {
+		s.t.Fatal(status.Reason)
+	}
+	release := status.Release
 	s.serves(far, release, time.Minute)
 	return release
 }
@@ -154,8 +158,8 @@ func TestMaskedTreesFollowTheLevelOfTheNode(t *testing.T) {
 		for _, name := range s.Nodes() {
 			s.importText(name, series(300, 8, 20))
 		}
-		s.send(s.fromFiles(withTrees, withMasks, func(d *job.Description) { d.Rounds = 8 }))
-		s.servesHeldRun() // eight trees trail yesterday's value on so smooth a series
+		s.send(s.fromFiles(withTrees, withMasks, func(d *job.Description) { d.Rounds = 30 }))
+		s.servesNextRun()
 		s.importText(far, series(7, 1, 60))
 		if got := s.lossOf(0, 0); math.Abs(got-60) > 5 {
 			t.Errorf("forecast %.1f after a week of 60", got)
@@ -318,7 +322,8 @@ func TestUpdatesOfHistoryAreServed(t *testing.T) {
 			}
 			s.importText(name, csv.String())
 		}
-		s.send(s.fromFiles())
+		converges := func(d *job.Description) { d.Rounds = 40 } // or the baseline would beat it
+		s.send(s.fromFiles(converges))
 		release := s.servesNextRun()
 		for _, c := range [][2]string{
 			{forecast("7d"), "history.horizon from 1d to 7d"},
@@ -326,7 +331,7 @@ func TestUpdatesOfHistoryAreServed(t *testing.T) {
 			{forecast("1d"), "history.horizon from none to 1d"},
 		} {
 			s.cfg.Schema = s.paymentSchema(c[0])
-			req := asUpdate(s.fromFiles())
+			req := asUpdate(s.fromFiles(converges))
 			if s.cfg.Schema.History == nil {
 				_, err := s.Operator().SubmitJob(s.t.Context(), req)
 				if !strings.Contains(fmt.Sprint(err), "would lose the history of terminal.") {

@@ -222,6 +222,6 @@ func fixForEndedJob(j *state.Job) advice.Text {
 // newer release is served, or if a recurring job has a release of its own and just tries again.
 func awaitsRelease(s *state.State, j *state.Job, held state.Release) bool {
 	served, _ := s.Newest(held.Model)
-	retries := j.Wakes > 0 && !j.Served.IsZero()
+	retries := j.Wakes > 0 && served.Job == j.Name
 	return served.Version < held.Version && !retries && j.Halted == "" && j.State != state.JobStopped
 }

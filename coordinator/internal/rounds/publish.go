@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -72,7 +73,12 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 			return err
 		}
 	} else {
-		measured = nodeScores(j, p)
+		// A run that is evaluated on recent rows needs no second comparison on those.
+		var recent review.Window
+		if served, _ := s.Newest(spec.Model); j.Plan.Validation.All() {
+			recent = served.Train
+		}
+		measured = nodeScores(j, p, recent)
 		winner, _, _ := j.Winner(spec)
 		names := p.variants()
 		cmd.Round, cmd.Evaluation = winner.Round, j.Closed(spec.Rounds+1).Key(job)

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/releasegate"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
@@ -21,17 +22,23 @@ import (
 // scores holds the evaluations behind a release, by model file.
 type scores map[state.Digest]releasegate.Served
 
-// nodeScores returns the scores of a job's evaluation round.
-func nodeScores(j *state.Job, p *ParsedJob) scores {
-	r := j.Closed(p.spec.Rounds + 1)
+// nodeScores returns the scores of a job's evaluation round. `recent` holds the rows on which the served
+// release was trained.
+func nodeScores(j *state.Job, p *ParsedJob, recent review.Window) scores {
+	spec := j.MustSpec()
+	r := j.Closed(spec.Rounds + 1)
+	winner, reviewed := j.WinnerReview(spec)
 	all := scores{}
 	for i, e := range r.Evaluation {
 		sums := model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
 			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
 		score := releasegate.Served{Score: releasegate.Score{Evaluation: sums,
 			Values: e.Figures(p.Task), Baseline: e.Baseline}}
-		if m, ok := j.WinnerReview(j.MustSpec()); ok && r.AgainstServed && i == len(r.Evaluation)-1 {
-			score.Gain = m.Gain
+		if reviewed && r.AgainstServed && i == len(r.Evaluation)-1 {
+			score.Gain = winner.Gain
+		}
+		if k := slices.Index(r.Reviewed, uint32(i)); reviewed && k >= 0 {
+			score.Recent = j.Review.Models[k].Within(recent)
 		}
 		all[r.Candidates[i]] = score
 	}

@@ -113,7 +113,7 @@ func TestGuessingIsToldFromLearning(t *testing.T) {
 				}
 				if _, _, why := b.judge(t); why == nil {
 					better++
-				} else if !why.Is(reasons.AtBaseline) {
+				} else if !why.Is(reasons.AtBaseline) && !why.Is(reasons.BelowBaseline) {
 					t.Fatalf("%s: %s", columns, why)
 				}
 			}

@@ -61,7 +61,7 @@ func TestTheStrongestBaselineIsChosenAfterSumming(t *testing.T) {
 	b.Metric = 99e6
 	own, base, why := b.Compare(task.ByKind(schemas.Numeric), []int64{1e6}, 200)
 	if own.Millionths != 2_236_068 || base.Millionths != 2e6 ||
-		why.String() != "the model is not clearly better than the seasonal naive forecast on 200 rows" {
+		why.String() != "the model is clearly worse than the seasonal naive forecast on 200 rows" {
 		t.Errorf("%v against %v: %v", own, base, why)
 	}
 	b.Groups = 49

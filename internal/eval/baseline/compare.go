@@ -57,10 +57,19 @@ func (b Metrics) Compare(
 			own, base = figure(metrics[last], values[last]), figure(metrics[last], b.Loss)
 		}
 	}
-	switch scorecard.Decide(size, lead).Verdict {
-	case scorecard.NotBetter:
+	if c.Worse {
+		lead = scorecard.Behind
+	} else if i, value, worse := b.trailing(metrics, values); worse && lead != scorecard.Ahead {
+		lead = scorecard.Behind
+		own = figure(metrics[i], values[i])
+		base = figure(metrics[i], value)
+	}
+	switch d := scorecard.Decide(size, lead); {
+	case d.Worse:
+		why = reasons.New(reasons.BelowBaseline, b.Name(metrics[0].Key), count)
+	case d.Verdict == scorecard.NotBetter:
 		why = reasons.New(reasons.AtBaseline, b.Name(metrics[0].Key), count)
-	case scorecard.TooFewRows: // with enough groups, the folds are days
+	case d.Verdict == scorecard.TooFewRows: // with enough groups, the folds are days
 		why = cmp.Or(size.Shortage(), reasons.New(reasons.TooFewPeriods, scorecard.MinGroups))
 	}
 	return own, base, why

@@ -31,14 +31,19 @@ const (
 	// another seed changes an error more than a share, such as an AUC.
 	minShareGap = .01
 	minErrorGap = .03
-	// minLossGap applies to the cross entropy of a classifier whose primary metric is no worse.
+	// minLossGap applies to a loss that decides without the primary metric.
 	minLossGap = .1
+	// minRecentRows is the number of rows from which a change of the loss is detected.
+	minRecentRows = 10
 )
 
 // Score is a model's evaluation, summed over nodes.
 type Score struct {
 	model.Evaluation
 	Values []int64 // the task's metrics, in millionths
+
+	// Recent holds the losses on the newest rows, if the served release was trained only on those.
+	Recent eval.Moments
 
 	// The other fields are needed only for the new model.
 	Baseline baseline.Metrics
@@ -70,6 +75,9 @@ func Check(t task.Task, own Score, served *Served) *reasons.Reason {
 		is, was := format.MetricPair(own.value(i), served.value(i))
 		return reasons.New(reasons.WorseThanServed, served.Version, t.Figures()[i].Title, is, was,
 			format.Count(own.Examples, own.unit()))
+	}
+	if trailsOnRecentRows(own.Recent, served.Recent) {
+		return reasons.New(reasons.WorseOnRecentRows, served.Version, format.Count(own.Recent.Count, "row"))
 	}
 	// Holding a clear improvement would leave the nodes with a model that is further below the baseline.
 	reversed := served.Gain
@@ -104,6 +112,17 @@ func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool)
 	}
 	i := lossIndex(t)
 	return i, i > 0 && gap >= 0 && higherLoss && a.value(i) > (1+minLossGap)*b.value(i)
+}
+
+// trailsOnRecentRows reports whether the losses a are clearly higher than b. After concept drift, a model
+// that has learnt the old rows can be the better one on all rows together.
+func trailsOnRecentRows(a, b eval.Moments) bool {
+	if min(a.Count, b.Count) < minRecentRows {
+		return false
+	}
+	stdErr := math.Sqrt(a.Variance()/float64(a.Count) + b.Variance()/float64(b.Count))
+	return eval.CompareMeans(b.Mean(), a.Mean(), stdErr, a.Count).
+		Worse(scorecard.GateZScore, eval.MinEffect{Relative: minLossGap})
 }
 
 // lossIndex returns the index of the cross entropy among a task's metrics, or -1.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/reasons"
 	"choir.example/model/task"
@@ -32,6 +33,13 @@ func scoreOf(seed uint64, signal, noise float64) Score {
 	return Score{Evaluation: e, Values: task.Values(binary, &e), Baseline: baseline.Measure(orders, &e, nil)}
 }
 
+// recently adds 100 recent losses with the given mean and a standard deviation of 1.
+func recently(s Score, mean float64) Score {
+	s.Recent = eval.Moments{Count: 100, Sum: int64(100 * mean * eval.Grid),
+		Squares: int64((99 + 100*mean*mean) * eval.Grid)}
+	return s
+}
+
 func TestCheck(t *testing.T) {
 	serving := func(s Score) *Served { return &Served{Score: s, Version: 1} }
 	good := scoreOf(1, 1, .3)
@@ -47,6 +55,8 @@ func TestCheck(t *testing.T) {
 		"confident guesses":      {scoreOf(2, 0, 4), nil, reasons.WorseThanBaseline},
 		"as bad as the release":  {scoreOf(2, -1, .3), serving(scoreOf(3, -1, .3)), reasons.WorseThanBaseline},
 		"bad, but clearly ahead": {scoreOf(2, -1, 5), serving(scoreOf(3, -1, .3)), ""},
+		"stale after a change":   {recently(good, 2), serving(recently(good, 1)), reasons.WorseOnRecentRows},
+		"as good after a change": {recently(good, 1.05), serving(recently(good, 1)), ""},
 		"an unevaluated release": {good, serving(Score{}), reasons.NotCompared},
 	} {
 		why := Check(task.ByKind(schemas.Boolean), c.own, c.served)

@@ -90,3 +90,13 @@ type Column struct {
 	// statistics.
 	Beyond int64 `json:",omitempty"`
 }
+
+// Within returns the model's losses in the age bands that lie inside a window of recent rows.
+func (m Model) Within(w Window) (sum eval.Moments) {
+	for band, losses := range m.Ages {
+		if BandEnd(band) <= w.Newest {
+			sum = sum.Plus(losses)
+		}
+	}
+	return sum
+}

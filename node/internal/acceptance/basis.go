@@ -30,7 +30,8 @@ type Basis struct {
 	// older choir binary, which did not save the number.
 	Release uint64 `json:"release,omitempty"`
 	// Rollback is true if the release restores the model of an earlier one.
-	Rollback bool `json:"rollback,omitempty"`
+	Rollback bool   `json:"rollback,omitempty"`
+	Restores uint64 `json:"restores,omitempty"` // the version of that earlier release
 
 	// The `since` field is an optional range of rows that overrides both the training range and the
 	// validation range. Only ForPersonalModel sets it.
@@ -42,7 +43,7 @@ type Basis struct {
 func BasisOf(r *choirv1.Release) (Basis, error) {
 	b := Basis{Train: review.WindowOf(r.TrainWindow), Validation: review.WindowOf(r.JudgeWindow),
 		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain,
-		Rollback: r.From > 0}
+		Rollback: r.From > 0, Restores: r.From}
 	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 

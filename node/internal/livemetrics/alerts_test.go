@@ -92,5 +92,12 @@ func TestClearlyWorseIsCriticalUntilARollback(t *testing.T) {
 		if line := w.Headline("m"); line != nil {
 			t.Errorf("after a rollback: %s", line)
 		}
+		for i := range h.Periods {
+			h.Periods[i].Release = 1
+		}
+		h.Restores = 1
+		if all := w.baselineAlerts(h, "m", h.comparable(h.Periods), nil); len(all) != 1 || !all[0].Critical {
+			t.Errorf("after a rollback to the failing release: %+v", all)
+		}
 	}
 }

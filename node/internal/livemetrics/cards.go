@@ -108,7 +108,8 @@ func (h history) worstRecord(periods []Period) livequality.Record {
 // comparable returns the periods that have a baseline, and that no rollback has made obsolete.
 func (h history) comparable(periods []Period) []Period {
 	return slices.DeleteFunc(slices.Clone(periods), func(p Period) bool {
-		return p.Release < h.Rollback || p.Cards.Served.Weight == 0 && p.Baskets.Count == 0
+		obsolete := p.Release < h.Rollback && (h.Restores == 0 || p.Release != h.Restores)
+		return obsolete || p.Cards.Served.Weight == 0 && p.Baskets.Count == 0
 	})
 }
 

@@ -36,8 +36,10 @@ type history struct {
 	ReleaseMark examples.Mark `json:"learnt"`  // the Mark field when the current release arrived
 	Release     uint64        `json:"release"` // version of the release in use
 	Columns     []Columns     `json:"columns,omitempty"`
-	// Rollback is the newest release that was a rollback. Earlier releases give no headline.
+	// Rollback is the newest release that was a rollback. Earlier releases give no headline, except for
+	// the one that it Restores.
 	Rollback uint64 `json:"rollback,omitempty"`
+	Restores uint64 `json:"restores,omitempty"`
 	// Points holds the scores that may be sent to the coordinators, oldest first.
 	Points []point `json:"figures,omitempty"`
 	// Pending combines the scores of finished periods into one score. It holds that score until the

@@ -360,6 +360,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	}
 	if basis := w.Evaluator.Basis(name); basis.Rollback && basis.Release == version {
 		h.Rollback = version
+		h.Restores = basis.Restores
 	}
 	h.setMetric(g.Task.Figures()[0], m.Problem())
 	h.Totals = m.Schema.Problem() == schemas.Totals
