@@ -135,7 +135,11 @@ func TestImages(t *testing.T) {
 
 	s.imageFederation(&p)
 	s.choir("job", "submit", "experiment.yaml", "--schema", "images.yaml")
-	t.Log(s.choir("job", "watch", "experiment"))
+	// If each node has one class, no shared model beats the nodes' baselines, so it may be held.
+	progress, _, _ := s.try("job", "watch", "experiment")
+	if !strings.Contains(progress, "finished after round") {
+		t.Fatal(progress)
+	}
 	s.choir("job", "model", "experiment", "--round", fmt.Sprint(imageRounds()), "--to",
 		"real.safetensors")
 	simulated, real := s.params("run/model.safetensors"), s.params("real.safetensors")

@@ -87,7 +87,18 @@ type lifeJob struct {
 	public   []*rawRow // rows used for evaluation instead of the nodes' rows
 }
 
-type lifeJobState struct{ Name, State, Reason string }
+type lifeJobState struct {
+	Name, State, Reason string
+	Held                uint64
+}
+
+// releaseIfHeld publishes a job's model if the release gate holds it.
+func (l *life) releaseIfHeld(job string) {
+	if version := l.states[job].Held; version > 0 {
+		l.choir("model release m --version %d", version)
+		l.settle()
+	}
+}
 
 // lifeRelease is a release as model list prints it.
 type lifeRelease struct {

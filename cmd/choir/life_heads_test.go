@@ -68,6 +68,7 @@ func TestNodesNoticeADiskThatWasRolledBack(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	story := func(l *life) bool {
+		l.releaseIfHeld("j0")
 		n1 := l.shops[0]
 		status := func() *node.Status {
 			s, err := n1.node.Status()

@@ -169,12 +169,14 @@ func TestMetricsOfAMaskedReleaseNeverLeave(t *testing.T) {
 	liveStory(t, "", func(l *life, s *lifeShop) {
 		l.switchOff(s)
 		l.releaseDefault("masked", "personalise: false\nprivacy: {updates: masked}")
+		l.releaseIfHeld("masked")
+		masked := l.last(lifeRelease.isPublished).Version
 		time.Sleep(20 * time.Minute)
 		l.reconfigure(s, "serve_worse: true")
 		time.Sleep(2 * time.Minute)
 		l.importRows(s, store.Train, 100, false)
 		q, told := l.live(s)
-		if len(q.Days) != 1 || q.Days[0].Release != 2 {
+		if len(q.Days) != 1 || q.Days[0].Release != masked {
 			l.failf(rulePrinted, "the owner sees %+v", q.Days)
 		}
 		l.expect(told, "table")

@@ -125,7 +125,8 @@ func TestTermsReadTheSameEverywhere(t *testing.T) {
 		signed := lines(approved, terminal)
 		l.says(strings.Join(signed, "\n"), "Purpose: one [U+202E]trial[U+000A]Rounds: 0", "Columns: ",
 			"for model m", "Nodes: those whose region is eu or us; each round waits for 3 updates; minimum cohort 2",
-			"Rounds: at most 1, plus more", "Recurrence: every 24h;",
+			"Rounds: at most 1, and as many before them for a backtest", "plus more in each recurring run",
+			"Recurrence: every 24h;",
 			"Protection: no differential privacy; unmasked updates", "End date: 2041-01-01")
 		_, console, _ := strings.Cut(l.console("/jobs/j"), "<summary>Job terms</summary>")
 		_, report, _ := strings.Cut(l.report(""), "<h3>j</h3>")

@@ -33,6 +33,7 @@ func (l *life) train(keys string) (job string) {
 	l.choir("job submit ./job.yaml")
 	l.jobs[job] = lifeJob{growth: l.growth(), repeats: strings.Contains(keys, "repeats: true")}
 	l.settle()
+	l.releaseIfHeld(job)
 	if l.release(l.serving(l.shops[0]).Version).Job != job {
 		l.failf(ruleServes, "job %s is not served: %+v", job, l.states[job])
 	}

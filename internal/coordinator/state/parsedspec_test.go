@@ -24,7 +24,7 @@ func TestJobsAreParsedOnce(t *testing.T) {
 				if n := testing.AllocsPerRun(10, func() { got = j.Declared() }); n > 0 {
 					t.Errorf("%s: job %s is parsed again, with %v allocations", tr.name, name, n)
 				}
-				want := jobspec.Declare(j.MustSpec())
+				want := jobspec.Declare(j.MustSpec()).Since(j.Began)
 				if !reflect.DeepEqual(got, want) {
 					t.Errorf("%s: job %s declares %+v, want %+v", tr.name, name, got, want)
 				}

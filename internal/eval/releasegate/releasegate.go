@@ -27,10 +27,9 @@ const (
 	// unpairedZScore multiplies an upper bound on the standard error of one model's metric. Two models
 	// that err on the same rows differ by much less than that error.
 	unpairedZScore = 2
-	// The smallest gaps that matter, as fractions of the served model's value. Training again with
-	// another seed changes an error more than a share, such as an AUC.
-	minShareGap = .01
-	minErrorGap = .03
+	// minGap is the smallest gap that matters, as a fraction of the served model's metric. A short
+	// training with another seed can change the metric by nearly as much.
+	minGap = .03
 	// minLossGap applies to a loss that decides without the primary metric.
 	minLossGap = .1
 	// minRecentRows is the number of rows from which a change of the loss is detected.
@@ -102,12 +101,12 @@ func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool)
 		// Errors can have long tails, which only the comparison row by row takes into account.
 		gap := a.value(0)/b.value(0) - 1
 		unpaired := gain.Count == 0 && gap > unpairedZScore/math.Sqrt(float64(a.Examples))
-		return 0, gap > minErrorGap && (higherLoss || unpaired)
+		return 0, gap > minGap && (higherLoss || unpaired)
 	}
 	gap := b.value(0) - a.value(0)
 	mean := (a.value(0) + b.value(0)) / 2
 	stdErr := eval.ProportionStdErr(mean, float64(a.independentRows()))
-	if gap > minShareGap*b.value(0) && (higherLoss || gap > unpairedZScore*stdErr) {
+	if gap > minGap*b.value(0) && (higherLoss || gap > unpairedZScore*stdErr) {
 		return 0, true
 	}
 	i := lossIndex(t)

@@ -146,6 +146,7 @@ func TestContinueAnnouncesNoRunThatCannotBegin(t *testing.T) {
 		_, err := s.Operator().SubmitJob(s.t.Context(), other)
 		must(s.t, err)
 		settle()
+		s.choir(seal.RoleOperator, "model", "release", "j", "--version", "2") // one round is too few
 		refuses(s, "has another architecture")
 		s.SkipDay()
 		settle()

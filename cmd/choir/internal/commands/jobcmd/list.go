@@ -25,6 +25,7 @@ type jobRow struct {
 	Reason  string `json:"reason,omitempty"`
 	Round   uint64 `json:"round"`
 	Release uint64 `json:"release"`
+	Held    uint64 `json:"held,omitempty"` // version of the last release, if the release gate holds it
 
 	// Usage is the duration and network traffic of the job's current or last run. It is nil if they
 	// were not measured.
@@ -50,7 +51,7 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err := client.Listing[*choirv1.JobStatus, jobRow]{
 		Key: "jobs", EmptyText: "no jobs", Get: (*client.Federation).Jobs,
 		Row: func(j *choirv1.JobStatus) jobRow {
-			return jobRow{j.Name, j.State, reasonpb.Of(j).String(), j.Round, j.Release,
+			return jobRow{j.Name, j.State, reasonpb.Of(j).String(), j.Round, j.Release, j.Held,
 				timing.UsageOf(j.Usage), latestRunText(j)}
 		},
 		Head: []string{"JOB", "STATE", "RUN", "RELEASE", "STARTED", "DURATION", "UP", "DOWN",
