@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	ruleLocalItems = "only personal predictions offer a node's own items, while it has rows of them"
+	ruleLocalItems = "only personal predictions offer a node's own items, and to others from three buyers"
 	rulePairs      = "a basket model has the items and pairs of at least three customers"
 )
 
@@ -89,7 +89,7 @@ func purchasesIn(rows []*rawRow) (bought []*rawRow) {
 }
 
 // checkPurchases checks that only_new omits exactly a customer's purchases, and that a shop adds
-// exactly its own items to those of the release.
+// exactly the items of that customer or of three others to those of the release.
 func (l *life) checkPurchases(s *lifeShop) {
 	rows := slices.CompactFunc(s.probes(), func(a, b *rawRow) bool { return a.customer == b.customer })
 	bought := purchasesIn(s.rows())
@@ -104,11 +104,10 @@ func (l *life) checkPurchases(s *lifeShop) {
 		return
 	}
 	l.counts["purchases compared"]++
-	offered := slices.Clone(listed)
+	buyers := map[string][]int64{}
 	for _, r := range bought {
-		if last.Parameters.Answer == "personal" && !slices.Contains(offered, l.valueOf(r)) {
-			offered = append(offered, l.valueOf(r))
-			l.counts["local items offered"]++
+		if item := l.valueOf(r); !slices.Contains(buyers[item], r.customer) {
+			buyers[item] = append(buyers[item], r.customer)
 		}
 	}
 	for i, r := range rows {
@@ -129,6 +128,14 @@ func (l *life) checkPurchases(s *lifeShop) {
 		for _, b := range bought {
 			if b.customer == r.customer {
 				own[l.valueOf(b)] = true
+			}
+		}
+		offered := slices.Clone(listed)
+		for item, customers := range buyers {
+			if last.Parameters.Answer == "personal" && !slices.Contains(listed, item) &&
+				(own[item] || len(customers) >= 3) {
+				offered = append(offered, item)
+				l.counts["local items offered"]++
 			}
 		}
 		expect(ruleLocalItems, shared[i], listed)

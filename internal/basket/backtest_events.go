@@ -39,7 +39,7 @@ func (b *EventBacktest) Add(s *schemas.Schema, row schemas.Row) {
 	l, x := b.r.Log, b.r.Log.events
 	l.Add(s, row, Test)
 	if n := len(l.readEvents(s, row, Test)); n > 0 {
-		id := x.visitFor(row, math.Inf(-1))
+		id := l.visitFor(row, math.Inf(-1))
 		for i := range n {
 			b.rows[position{id, int32(len(x.visits[id].events) - 1 - i)}] = b.next
 		}

@@ -144,7 +144,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 	recent.grow(l.Items.Len())
 	for customer, b := range l.baskets {
 		if b.time() < start {
-			recent.add(b, &l.calendar, 1)
+			l.countBasket(recent, customer, b, 1)
 		} else {
 			events = append(events, event{customer, b})
 		}
@@ -161,7 +161,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 		}
 		credit -= selected
 		for ; events[counted].time() < e.time(); counted++ {
-			recent.add(events[counted].basket, &l.calendar, 1)
+			l.countBasket(recent, events[counted].customer, events[counted].basket, 1)
 		}
 		if r.Pause != nil {
 			r.Pause()

@@ -133,7 +133,7 @@ func (l *Log) addEvents(s *schemas.Schema, row schemas.Row, use Use) {
 	if events == nil {
 		return
 	}
-	id := x.visitFor(row, events[0].time)
+	id := l.visitFor(row, events[0].time)
 	v := &x.visits[id]
 	for _, e := range events {
 		if n := len(v.events); n > 0 && e.time < v.events[n-1].time && !v.unsorted {
@@ -147,7 +147,7 @@ func (l *Log) addEvents(s *schemas.Schema, row schemas.Row, use Use) {
 		for _, key := range keys {
 			index.Add(key, mention{id, secondOf(e.time)})
 		}
-		l.countEvent(e, 1)
+		l.countEvent(e, v.visitor, 1)
 	}
 	x.rows++
 }
@@ -158,12 +158,13 @@ func (l *Log) removeEvents(s *schemas.Schema, row schemas.Row) {
 	if events == nil {
 		return
 	}
-	v, found := &x.visits[x.visitFor(row, math.Inf(-1))], false
+	id := l.visitFor(row, math.Inf(-1))
+	v, found := &x.visits[id], false
 	for _, e := range events {
 		same := func(o event) bool { return o.time == e.time && o.item == e.item && o.kind == e.kind }
 		if at := slices.IndexFunc(v.events, same); at >= 0 {
 			v.events, found = slices.Delete(v.events, at, at+1), true
-			l.countEvent(e, -1)
+			l.countEvent(e, v.visitor, -1)
 		}
 	}
 	if found {
@@ -180,7 +181,8 @@ func (x *eventLog) keysOf(e event) (*timeline.Index[mention], []float64) {
 
 // visitFor returns the visit that a row belongs to, and creates it if necessary. If a session has
 // several customers, a row that is later than its current visit makes that row's visit current.
-func (x *eventLog) visitFor(row schemas.Row, time float64) int32 {
+func (l *Log) visitFor(row schemas.Row, time float64) int32 {
+	x := l.events
 	session, customer := x.places.Visitor(row)
 	byKey, key, named := x.sessions, session, !math.IsNaN(customer)
 	if math.IsNaN(session) {
@@ -201,6 +203,10 @@ func (x *eventLog) visitFor(row schemas.Row, time float64) int32 {
 		}
 	}
 	if v := &x.visits[id]; named && !v.signedIn {
+		for _, e := range v.events {
+			l.countVisitor(&l.recent, e.item, v.visitor, -1)
+			l.countVisitor(&l.recent, e.item, customer, 1)
+		}
 		v.visitor, v.signedIn = customer, true
 		x.customers[customer] = append(x.customers[customer], id)
 	}
@@ -223,12 +229,13 @@ func (x *eventLog) visitOf(customer, key float64) int32 {
 }
 
 // countEvent adds an event to the popularity if sign is 1, and removes it if sign is -1.
-func (l *Log) countEvent(e event, sign int32) {
+func (l *Log) countEvent(e event, visitor float64, sign int32) {
 	x := l.events
 	if e.isSearch() {
 		return
 	}
 	x.kindRows[e.kind] += int(sign)
+	l.countVisitor(&l.recent, e.item, visitor, sign)
 	x.recount = x.recount || !l.calendar.covers(e.time) && !l.addDay(e.time)
 	if !x.recount {
 		l.recent.grow(l.Items.Len())
@@ -269,8 +276,9 @@ func sortMentions(index *timeline.Index[mention]) {
 
 func (l *Log) popularityBefore(time float64) (p popularity) {
 	p.grow(l.Items.Len())
-	for _, e := range l.events.withItems {
+	for visitor, e := range l.events.withItems {
 		if e.time < time {
+			l.countVisitor(&p, e.item, visitor, 1)
 			p.addItem(e.item, l.calendar.weight(e.time), 1)
 		}
 	}

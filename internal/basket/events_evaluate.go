@@ -71,18 +71,23 @@ func (r *Recommender) replayEvents(cases []eventCase, each func(visitor float64,
 	}
 	l, x, s := r.Log, r.Log.events, r.events
 	start, end := x.eventOf(cases[0]).time, x.eventOf(cases[len(cases)-1]).time
-	var later []event
-	for _, e := range x.withItems {
+	type visitorEvent struct {
+		visitor float64
+		event
+	}
+	var later []visitorEvent
+	for visitor, e := range x.withItems {
 		if e.time >= start && e.time < end {
-			later = append(later, e)
+			later = append(later, visitorEvent{visitor, e})
 		}
 	}
-	slices.SortStableFunc(later, func(a, b event) int { return cmp.Compare(a.time, b.time) })
+	slices.SortStableFunc(later, func(a, b visitorEvent) int { return cmp.Compare(a.time, b.time) })
 	s.recent = new(l.popularityBefore(start))
 	for _, c := range cases {
 		v, e := &x.visits[c.visit], x.eventOf(c)
 		for ; len(later) > 0 && later[0].time < e.time; later = later[1:] {
 			s.recent.addItem(later[0].item, l.calendar.weight(later[0].time), 1)
+			l.countVisitor(s.recent, later[0].item, later[0].visitor, 1)
 		}
 		if r.Pause != nil {
 			r.Pause()

@@ -153,6 +153,12 @@ func (s *eventSignals) score(w *eventWeights, local bool) {
 		}
 	}
 	for _, v := range s.votes {
+		// A customer may see the items of their earlier visits, however rare.
+		if v.signal == earlierVisits && local && v.item >= s.items.released && s.scores[v.item] == excluded {
+			s.scores[v.item] = 0
+		}
+	}
+	for _, v := range s.votes {
 		s.scores[v.item] += w[v.signal] * v.score
 	}
 	s.scores[s.hidden()] = excluded

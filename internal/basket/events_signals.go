@@ -70,6 +70,7 @@ type eventSignals struct {
 
 	readBy []uint32 // by visit: the last pass that read it
 	pass   uint32
+	chosen support // of the results of one term or word
 }
 
 // set computes the signals of a situation.
@@ -184,7 +185,7 @@ func (s *eventSignals) voteTwoSteps(item int32) {
 func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight float32) {
 	from := len(s.votes)
 	has := func(e event) bool { return e.item == item }
-	s.eachMention(s.log.byItem, float64(item), visits, has, func(events []event, at int) {
+	s.eachMention(s.log.byItem, float64(item), visits, has, func(_ float64, events []event, at int) {
 		for _, step := range [...]int{-1, 1} {
 			d, previous := float32(0), item
 			// The bound on events stops the search in a long run of one item.
@@ -226,33 +227,39 @@ func (s *eventSignals) voteSearch() {
 		}
 	}
 	s.voteChoices(keys[0], term, .5)
-	// A rare word says more than a common one.
-	weights, total := make([]float32, len(keys)-1), float32(0)
-	for i, key := range keys[1:] {
-		if n := len(s.mentionsBefore(s.log.byWord, key)); n > 0 {
-			weights[i] = float32(1 / math.Sqrt(float64(n+pairShrinkage)))
-			total += weights[i]
+	// A rare word says more than a common one. A word without results must not affect the scores.
+	from := len(s.votes)
+	var total float32
+	for _, key := range keys[1:] {
+		weight := float32(1 / math.Sqrt(float64(len(s.mentionsBefore(s.log.byWord, key))+pairShrinkage)))
+		if s.voteChoices(key, word, weight) {
+			total += weight
 		}
 	}
-	for i, weight := range weights {
-		if weight > 0 {
-			s.voteChoices(keys[1+i], word, .5*weight/total)
-		}
+	for i := from; i < len(s.votes); i++ {
+		s.votes[i].score *= .5 / total
 	}
 }
 
-func (s *eventSignals) voteChoices(key float64, g signal, weight float32) {
+// voteChoices votes for the items that at least MinCustomers visitors chose after a term or word. It
+// reports whether there are any.
+func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 	from := len(s.votes)
+	s.chosen.reset()
 	has := func(e event) bool { return e.isSearch() && s.log.terms.has(-e.item, key) }
-	s.eachMention(s.log.byWord, key, maxVisitsOfLast, has, func(events []event, at int) {
+	s.eachMention(s.log.byWord, key, maxVisitsOfLast, has, func(visitor float64, events []event, at int) {
 		for rank, e := range events[at+1 : min(at+1+maxChoices, len(events))] {
 			if e.isSearch() {
 				return
 			}
 			s.add(e.item, g, 1/float32(rank+1))
+			s.chosen.add(e.item, visitor, 1)
 		}
 	})
+	kept := slices.DeleteFunc(s.votes[from:], func(v vote) bool { return !s.chosen.suffices(v.item) })
+	s.votes = s.votes[:from+len(kept)]
 	s.scale(from, g, weight, 1)
+	return len(kept) > 0
 }
 
 func (s *eventSignals) mentionsBefore(index *timeline.Index[mention], key float64) []mention {
@@ -264,10 +271,10 @@ func (s *eventSignals) mentionsBefore(index *timeline.Index[mention], key float6
 }
 
 // eachMention calls `each` for up to `limit` other visits that mention a key, newest first. It
-// passes the visit's events, and the position of the last one that `has` the key.
+// passes the visit's visitor and events, and the position of the last one that `has` the key.
 func (s *eventSignals) eachMention(
 	index *timeline.Index[mention], key float64, limit int, has func(event) bool,
-	each func(events []event, at int),
+	each func(visitor float64, events []event, at int),
 ) {
 	s.readBy = append(s.readBy, make([]uint32, len(s.log.visits)-len(s.readBy))...)
 	s.pass++
@@ -281,7 +288,7 @@ func (s *eventSignals) eachMention(
 		at := sort.Search(len(events), func(i int) bool { return secondOf(events[i].time) > m.second })
 		for at--; at >= 0 && secondOf(events[at].time) == m.second; at-- {
 			if has(events[at]) {
-				each(events, at)
+				each(s.log.visits[m.visit].visitor, events, at)
 				break
 			}
 		}

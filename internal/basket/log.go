@@ -153,7 +153,7 @@ func (l *Log) basketTimes(yield func(float64) bool) {
 
 func (l *Log) countRecent(customer float64, sign int32) {
 	for b := range basketsIn(l.customers.Events[customer]) {
-		l.recent.add(b, &l.calendar, sign)
+		l.countBasket(&l.recent, customer, b, sign)
 	}
 }
 

@@ -10,6 +10,8 @@ type popularity struct {
 	weights []float64 // by item; each basket counts by its age
 	baskets []int32   // by item; without decay
 	total   float64   // sum of weights
+
+	unlisted support // of the items that the release lacks
 }
 
 func (p *popularity) grow(items int) {

@@ -136,7 +136,7 @@ func (w Weights) withOwn(others, own, bought float32) float32 {
 }
 
 // mix computes the scores of all items. An item that the model lacks is eligible only if `local` is
-// true and the node has sold it.
+// true and the customer may see it.
 func (s *signals) mix(w Weights, local bool) {
 	w = w.allowing(!s.personal)
 	related, recent := w.Related*s.relatedScale, float64(w.Local)*inverse(s.recent.total)
@@ -150,13 +150,18 @@ func (s *signals) mix(w Weights, local bool) {
 	}
 	for _, item := range s.items.local {
 		s.scores[item] = excluded
-		if local && s.recent.baskets[item] > 0 && (!s.items.private[item] || s.bought[item] > 0) {
+		if local && s.recent.baskets[item] > 0 && s.maySee(item) {
 			s.scores[item] = float32(recent * s.recent.weights[item])
 		}
 	}
 	for _, item := range s.owned {
 		s.scores[item] = w.withOwn(s.scores[item], s.own[item], s.bought[item])
 	}
+}
+
+// maySee reports whether an item that the model lacks may be shown to the customer.
+func (s *signals) maySee(item int32) bool {
+	return s.bought[item] > 0 || s.recent.unlisted.suffices(item) && !s.items.private[item]
 }
 
 func (s *signals) exclude(items []int32) {

@@ -276,7 +276,7 @@ func TestListedItemsAreASetOfAnySize(t *testing.T) {
 	s.wantBest(`customer=c2&history=["i8"]`, "", "i9")
 }
 
-func TestAnItemFirstSoldTodayIsRecommended(t *testing.T) {
+func TestANewItemReachesItsBuyerAndAfterThreeBuyersOthers(t *testing.T) {
 	const sale = "a,ann,2026-03-11 10:00,green tea,1\n"
 	for name, sell := range map[string]func(s *basketShop){
 		"import":   func(s *basketShop) { s.load(sale) },
@@ -288,6 +288,9 @@ func TestAnItemFirstSoldTodayIsRecommended(t *testing.T) {
 			index := s.models()["toy"].histories.purchases
 			sell(s)
 			s.wantBest("customer=ann", "", "green tea")
+			s.send("b,bob,2026-03-11 10:00,green tea,1\n")
+			s.wantOffered("customer=c2", "green tea", false)
+			s.send("c,eve,2026-03-11 10:00,green tea,1\n")
 			s.wantOffered("customer=c2", "green tea", true)
 			s.wantOffered("history=i4 green tea", "green tea", false)
 			if name != "import" && index != s.models()["toy"].histories.purchases {
@@ -328,7 +331,6 @@ func TestUndonePurchasesAreNotRecommended(t *testing.T) {
 			s.wantBest("customer=ann", "", "new")
 			s.send(undo)
 			s.wantOffered("customer=ann", "new", false)
-			s.wantOffered("customer=c2", "new", false)
 			before := s.ranking("customer=ann", "")
 			s.restart()
 			if after := s.ranking("customer=ann", ""); after != before {
@@ -343,7 +345,7 @@ func TestUndonePurchasesAreNotRecommended(t *testing.T) {
 func TestRemovedRowsLeaveTheRecommender(t *testing.T) {
 	for name, remove := range map[string]func(s *basketShop, importID string) error{
 		"erasure": func(s *basketShop, _ string) error {
-			eraseCustomer(s.t, s.Server, "ann", func() { s.wantOffered("customer=c2", "new", false) })
+			eraseCustomer(s.t, s.Server, "ann", func() { s.wantOffered("customer=ann", "new", false) })
 			return nil
 		},
 		"expiry": func(s *basketShop, _ string) error {
@@ -367,7 +369,7 @@ func TestRemovedRowsLeaveTheRecommender(t *testing.T) {
 			s := newBasketShop(t)
 			want := s.ranking("customer=ann", `,"exclude":"new"`)
 			id := s.load("a,ann,2026-03-01 10:00,new,1\nb,ann,2026-03-01 10:00,i8,1\n")
-			s.wantOffered("customer=c2", "new", true)
+			s.wantOffered("customer=ann", "new", true)
 			s.must(remove(s, id))
 			log := s.models()["toy"].histories.purchases.Log
 			if log.Knows(schemas.HashOwner("ann")) || log.Items.Len() != 61 {
@@ -432,7 +434,10 @@ func TestBasketWarnings(t *testing.T) {
 func TestPersonalItemIsOfferedOnlyToItsBuyer(t *testing.T) {
 	const card = "Gift card for jane@example.com"
 	s := newBasketShop(t)
-	s.send("a,c7,2026-03-11 10:00," + card + ",1\nb,c7,2026-03-11 10:00,4111111111111111,1\n")
+	for c := 7; c < 10; c++ {
+		s.send(fmt.Sprintf("a%d,c%[1]d,2026-03-11 10:00,%s,1\n", c, card))
+		s.send(fmt.Sprintf("b%d,c%[1]d,2026-03-11 10:00,4111111111111111,1\n", c))
+	}
 	s.wantOffered("customer=c7", card, true)
 	s.wantOffered("customer=c2", card, false)
 	s.wantOffered("customer=c2", "4111111111111111", true)

@@ -305,7 +305,7 @@ func (c *Command) compare(
 	if err != nil {
 		return nil, err
 	}
-	cfg := tryout.Config{Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
+	cfg := tryout.Config{Schema: schema, JobSchema: chain.Schema, NodesBy: c.NodesBy, Seed: c.Seed}
 	for _, s := range chain.Shops {
 		cfg.Files = append(cfg.Files, tryout.File{Node: s.Name, Path: s.File, Options: s.Read})
 	}

@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -152,6 +153,9 @@ func (t *basketTrial) assign(rng *rand.Rand) ([]shard, error) {
 	return randomShards(people, len(t.cases()), rng), nil
 }
 
+// newLog returns a log that treats unlisted items as a node does.
+func (t *basketTrial) newLog() *basket.Log { return basket.NewLog(cmp.Or(t.JobSchema, t.Schema)) }
+
 // run computes the outcomes.
 func (t *basketTrial) run(ctx context.Context) error {
 	n := len(t.nodes)
@@ -166,7 +170,7 @@ func (t *basketTrial) run(ctx context.Context) error {
 	}
 	logs := make([]*basket.Log, n)
 	for i := range logs {
-		logs[i] = basket.NewLog(t.Schema)
+		logs[i] = t.newLog()
 		t.fill(logs[i], t.nodes[i].trainVal, sameID, basket.Train)
 	}
 	federated := basket.Fit(logs...)
@@ -204,7 +208,8 @@ func (t *basketTrial) runNode(i int, l *basket.Log, federated basket.Model) {
 // runPooled uses one log for all nodes. It keeps their customers and sessions apart, because each
 // shop may number its own, and so that every model sees the same histories.
 func (t *basketTrial) runPooled() {
-	l, numbers := basket.NewLog(t.Schema), map[[2]float64]float64{}
+	l := t.newLog()
+	numbers := map[[2]float64]float64{}
 	atNode := func(node int) renaming {
 		return func(id float64) float64 {
 			if math.IsNaN(id) {

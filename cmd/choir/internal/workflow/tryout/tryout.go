@@ -42,6 +42,8 @@ type Config struct {
 	// Files lists the input files. Each file becomes a node, unless NodesBy divides it.
 	Files  []File
 	Schema *schemas.Schema
+	// JobSchema, if not nil, is Schema without the items that the job will not list.
+	JobSchema *schemas.Schema
 	// column that assigns a single file's rows to nodes; if empty, the file is one shop
 	NodesBy string
 	Seed    uint64
