@@ -54,7 +54,6 @@ type Draft struct {
 	Key   []string
 	Owner string
 
-	local     []string // see LocalColumns
 	allLabels []string // see WithAllLabels
 	inherited []string // see inherits
 	numbers   []string // the candidates for History.Number, best first

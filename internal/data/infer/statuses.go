@@ -3,7 +3,6 @@ package infer
 import (
 	"slices"
 
-	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 )
@@ -29,26 +28,16 @@ func (p *profile) cancelledStatuses() []string {
 	return listed
 }
 
-// guardStatuses keeps a draft with its owner if a cancelled column lists a status that may be
+// guardStatuses asks the owner before a cancelled column lists a status that is rare or may be
 // personal. It cannot withhold the status, because an import would then refuse the file.
-func (c *collection) guardStatuses(out *Draft, p *profile, counter *supportCounter) {
+func guardStatuses(out *Draft, p *profile, counter *supportCounter) {
 	column := &out.Schema.Columns[schemas.ColumnIndex(out.Schema, p.name)]
 	rare := slices.DeleteFunc(slices.Concat(column.OneOf, column.NoneOf), func(status string) bool {
 		return p.public || coltype.UsualStatus(status) ||
 			p.mayDisclose(status, counter.count(p, status), MinDraftOwners, false)
 	})
-	if len(rare) == 0 {
-		return
+	if len(rare) > 0 {
+		out.Questions = append(out.Questions, publicValuesQuestion(p.name, "to skip cancelled lines, the "+
+			"schema must list statuses that are rare or may be personal", rare, "export plain statuses"))
 	}
-	out.local = append(out.local, p.name)
-	if !c.single {
-		out.Remarks = append(out.Remarks, describeRare(p.name,
-			"only your own nodes may get this schema, because it lists", counter.unit(), rare))
-		return
-	}
-	out.Questions = append(out.Questions, Question{Flag: "public-values", Column: p.name,
-		Finding: "to skip cancelled lines, the schema must list statuses that are rare or may be " +
-			"personal, such as " + schemas.QuotedList(rare[:min(len(rare), 3)]),
-		Hint: "pass " + dialects.FlagText("public-values", p.name) + " if all parties may see them; " +
-			"otherwise export plain statuses"})
 }

@@ -10,10 +10,10 @@ import (
 	"choir.example/internal/present/format"
 )
 
+// A label is usable if at most one row in this many has a value that its schema withholds.
+const rowsPerUnlisted = 10
+
 // withhold is the last step of a draft. It applies mayDisclose to every list in the schema.
-//
-// A party's draft loses all values that fail. So do other drafts, whose job may get other
-// parties later, except where local training depends on them; see LocalColumns.
 func (c *collection) withhold(all *drafter, out *Draft) error {
 	s, owner := out.Schema, all.suggestOwner(out.Schema)
 	var lists []*profile
@@ -57,15 +57,17 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 	s := out.Schema
 	column, label := &s.Columns[schemas.ColumnIndex(s, p.name)], p.name == s.Label
 	if column.Cancelled {
-		c.guardStatuses(out, p, counter)
+		guardStatuses(out, p, counter)
 		return
 	}
 	if column.OneOf != nil {
 		listNegatives(out, p, counter)
-		yes := column.OneOf[0]
-		if c.guessesYes && !p.public && !p.mayDisclose(yes, counter.count(p, yes), MinDraftOwners, true) {
-			out.local = append(out.local, p.name)
+		if c.guessesYes {
+			askAboutRareYes(out, p, counter)
 		}
+		return
+	}
+	if label && c.suggests { // see FromReader
 		return
 	}
 	var listed, withheld []string
@@ -83,17 +85,17 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 	if withheld == nil {
 		return
 	}
-	needed := 2*covered < p.values-p.nullWords
+	rows := p.values - p.nullWords
+	needed := 2*covered < rows
 	if label { // only a basket recommender serves unlisted values
 		needed = !s.Baskets || len(listed) < 2
 	}
-	if party := c.single && !c.suggests; !party && needed || c.suggests && label {
-		out.local = append(out.local, p.name)
-		if !c.suggests {
-			out.Remarks = append(out.Remarks,
-				describeRare(p.name, "only your own nodes may get this schema, because it lists",
-					counter.unit(), withheld))
-		}
+	// A party's draft is merged with others, which may list more. This one is evaluated as it is.
+	if label && !c.single && needed && (len(listed) < 2 || (rows-covered)*rowsPerUnlisted > rows) {
+		out.Questions = append(out.Questions, publicValuesQuestion(p.name,
+			fmt.Sprintf("%d of %d rows have a value that fewer than %d %s have or that may be personal",
+				rows-covered, rows, MinDraftOwners, counter.unit()),
+			withheld, "export more rows, or merge rare values"))
 		return
 	}
 	if label {
@@ -111,10 +113,28 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 	}
 }
 
+// askAboutRareYes asks before a schema names a rare value that the draft chose as the positive class.
+func askAboutRareYes(out *Draft, p *profile, counter *supportCounter) {
+	yes := out.Schema.LabelColumn().OneOf[0]
+	if !p.public && !p.mayDisclose(yes, counter.count(p, yes), MinDraftOwners, true) {
+		out.Questions = append(out.Questions, publicValuesQuestion(p.name,
+			"the schema must name the positive class, which is rare or may be personal", []string{yes},
+			"choose the class with --positive VALUE"))
+	}
+}
+
+// publicValuesQuestion asks about values that a schema can neither list nor do without.
+func publicValuesQuestion(column, finding string, values []string, otherwise string) Question {
+	return Question{Flag: "public-values", Column: column,
+		Finding: finding + ", such as " + schemas.QuotedList(values[:min(len(values), 3)]),
+		Hint: "pass " + dialects.FlagText("public-values", column) + " if all nodes may see the " +
+			"column's values; otherwise " + otherwise}
+}
+
 // listNegatives sets the label's NoneOf to the values that may leave their owner. It sets none
 // if they are too many for a status, or if that would leave many false rows pending.
 func listNegatives(out *Draft, p *profile, counter *supportCounter) {
-	const maxStatuses, rowsPerUnlisted = 50, 10
+	const maxStatuses = 50
 	label := out.Schema.LabelColumn()
 	words := slices.DeleteFunc(slices.SortedFunc(maps.Keys(p.words), compareNatural),
 		func(v string) bool { return schemas.IsEmptyCell(label, v) || schemas.IsOneOf(label, v) })
@@ -158,12 +178,6 @@ func describeRare(column, effect, unit string, values []string) string {
 	return fmt.Sprintf("column %s: %s %s that fewer than %d %s have or that may be personal: %s; if "+
 		"the column's values are public, pass %s", column, effect, format.Count(len(values), "value"),
 		MinDraftOwners, unit, shown, dialects.FlagText("public-values", column))
-}
-
-// LocalColumns returns the columns in which a draft lists values that must not leave their owner.
-func LocalColumns(d *Draft) []string {
-	return slices.DeleteFunc(slices.Clone(d.local),
-		func(name string) bool { return schemas.ColumnIndex(d.Schema, name) < 0 })
 }
 
 // WithAllLabels returns a draft's schema with the withheld values of its label, so that a local

@@ -37,7 +37,8 @@ type Settings struct {
 	// Merged is true once a merge or a proposal has added to the job's schema. Job updates then keep
 	// the values and ranges that the schema file lacks.
 	Merged bool `json:"merged,omitempty"`
-	// Local names the columns that list rare values, which an invitation must not pass on unasked.
+	// Local names the columns in which a job of version 6 lists rare values. An invitation must not
+	// pass them on unasked.
 	Local []string `json:"local,omitempty"`
 }
 

@@ -171,14 +171,7 @@ func newSubmission(
 		if err := rowsfile.CheckLabelListed(table); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		settings := tablespec.Of(table)
-		if settings.Local, err = rowsfile.LocalColumns(s.SchemaFile); err != nil {
-			return nil, err
-		}
-		if err := rowsfile.CheckPublic(s.SchemaFile, settings.Local, nil); err != nil {
-			fmt.Fprintf(stderr, "%s: warning: every node gets the job's schema, but %v\n", path, err)
-		}
-		s.schema, s.TableSettings = table.WithoutKeys(), settings.Encode()
+		s.schema, s.TableSettings = table.WithoutKeys(), tablespec.Of(table).Encode()
 		s.schema, s.Encoders, err = encoderloader.Resolve(ctx, &cli.Terminal{Err: stderr}, s.schema,
 			filepath.Dir(s.SchemaFile))
 		if err != nil {

@@ -76,6 +76,9 @@ func readSources(
 		if err != nil {
 			return nil, err
 		}
+		if err := checkRareValues(path, settings.Local); err != nil {
+			return nil, err
+		}
 		for _, c := range slices.Concat(base.Columns, settings.Omitted) {
 			rename(schema, slices.Concat([]string{c.Name}, c.Aliases, settings.Aliases[c.Name]), base)
 		}

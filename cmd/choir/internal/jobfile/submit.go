@@ -20,6 +20,9 @@ import (
 func (s *Submission) Submit(
 	ctx context.Context, f *client.Federation, stderr io.Writer,
 ) (err error) {
+	if err := checkRareValues(s.SchemaFile, nil); err != nil {
+		return err
+	}
 	if err := s.inheritRelease(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}
@@ -91,6 +94,9 @@ func (s *Submission) Replace(
 			"one", present.Name), "submit a job with a different name, and set model: "+s.Spec.Model)
 	}
 	if err := requireUpdates(ctx, f); err != nil {
+		return nil, err
+	}
+	if err := s.keepLocalColumns(present); err != nil {
 		return nil, err
 	}
 	if err := s.resolveUpdate(ctx, f, present, stderr); err != nil {

@@ -148,9 +148,6 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 		from, d.Rows))
 	w.line("", nil,
 		"every value listed here is sent to all nodes and coordinators; check that none is personal data")
-	if local := infer.LocalColumns(d); len(local) > 0 {
-		w.line(localMark, local, "")
-	}
 	how, own := d.How, ""
 	if how.Missing, own = infer.SplitMarkers(how.Missing); own != "" {
 		w.line("", nil, "the file also needs words for --missing that are not shown here")

@@ -13,12 +13,11 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// localMark starts the line of a schema file that names infer.LocalColumns. It is a comment, so it
-// follows copies of the file, but changes neither the schema's digest nor who can read it.
+// localMark starts a comment with which version 6 named the columns in which a schema lists rare
+// values. Drafts withhold such values, so they never write it.
 const localMark = "# not for other parties, because these columns list rare values: "
 
-// LocalColumns returns the columns in which a schema file that was drafted for local use lists rare
-// values.
+// LocalColumns returns the columns that a schema file names after localMark.
 func LocalColumns(path string) ([]string, error) {
 	text, err := os.ReadFile(path)
 	_, rest, marked := strings.Cut(string(text), localMark)

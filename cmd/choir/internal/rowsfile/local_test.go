@@ -1,6 +1,7 @@
 package rowsfile
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,13 +20,25 @@ func TestTryComparesAllItemsButWritesOnlySharedOnes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text := string(d.Text); strings.Contains(text, "mug") || strings.Contains(text, localMark) ||
+	if text := string(d.Text); strings.Contains(text, "mug") ||
 		!strings.Contains(text, "tea 7") || !strings.Contains(d.warned, `"mug 1"`) {
 		t.Errorf("%s%s", d.warned, text)
 	}
 	if items := d.Trial.LabelColumn().Max; items != 51 || d.Trial.Validate() != nil {
 		t.Errorf("the trial has %v items: %v", items, d.Trial.Validate())
 	}
+}
+
+func TestTryWithholdsRareClasses(t *testing.T) {
+	checkDrafts(t, map[string]draftCase{
+		"one rare class": {files: all(labelled("a b c") + "3.25,gout\n4.25,gout\n"), label: "back",
+			want: all(`categories: \[a, b, c\]`, `warning: .*withholds.*"gout"`)},
+		"many rows of rare classes": {label: "status", jointOnly: true,
+			refusal: `rows have a value that fewer than 3 customers.*"gout"\n.*--public-values status`,
+			files: all(orderLines("customer_id,status", func(i int) string {
+				return cmp.Or(onlyIf(i%5 == 0, "C1,gout"), from("C%d,", 2)(i%41)+cycle("a b c")(i))
+			}))},
+	})
 }
 
 func TestDraftWithholdsRareImageClasses(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // SharedDraft is a single schema that fits the files of several shops.
 type SharedDraft struct {
 	Schema *schemas.Schema  // schema of the shops' tables
-	Trial  *schemas.Schema  // Schema with the withheld items, for comparing models on this machine
+	Trial  *schemas.Schema  // Schema with the label's withheld values, for comparing models on this machine
 	Text   []byte           // the schema file
 	Shops  []shopsfile.Shop // the shops, with the format options of each file
 

@@ -63,7 +63,8 @@ func TestDraftListsStatuses(t *testing.T) {
 			files: all(orderLines("order_id,status", func(i int) string {
 				return cmp.Or(onlyIf(i%9 == 0, ",open"), from("A%d,", 7000)(i)+cycle("paid lost")(i))
 			}))},
-		"a guess that one customer has": {label: "status", wantJoint: all("not for other parties"),
+		"a guess that one customer has": {label: "status", jointOnly: true,
+			refusal: `positive class.*"insolvent"\n.*--public-values status`,
 			files: all(orderLines("customer_id,status", func(i int) string {
 				return cmp.Or(onlyIf(i%9 == 0, "C1,insolvent"), from("C%d,paid", 2)(i%40))
 			}))},

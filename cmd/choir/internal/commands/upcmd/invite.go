@@ -38,7 +38,7 @@ type InviteCommand struct {
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
 
-	PublicValues []string `help:"Declare this column's values public, if choir try listed some that fewer than three customers have. Can be repeated." placeholder:"COLUMN" sep:"none"`
+	PublicValues []string `help:"Declare this column's values public, if a schema of version 6 lists some that fewer than three customers have. Can be repeated." placeholder:"COLUMN" sep:"none"`
 }
 
 // Help returns the detailed text for --help.
