@@ -219,6 +219,7 @@ func (c *collection) draftSchema() (*Draft, error) {
 			return nil, err
 		}
 		c.setSaleNumber(all, out)
+		c.askAboutOwner(all, out)
 	}
 	if c.files[0].how.AsIs {
 		out.Questions = slices.DeleteFunc(out.Questions,

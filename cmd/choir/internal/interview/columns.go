@@ -93,8 +93,15 @@ func (v *interview) askGroup() ([]Flag, error) {
 }
 
 func (v *interview) askCustomer() ([]Flag, error) {
-	return v.askRole(columntable.Customer, "owner", question{words: none,
-		text: "Which column identifies the customer?"})
+	q := question{words: none, text: "Which column identifies the customer?"}
+	f := v.finding("owner")
+	if f == nil {
+		return v.askRole(columntable.Customer, "owner", q)
+	}
+	q.options = v.columns(nil)
+	q.proposal = f.Proposal
+	answer, err := v.askAbout(f, q)
+	return flagsFor(f.Flag, answer), err
 }
 
 const (

@@ -45,7 +45,7 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	if err != nil {
 		return nil, WithHint(err)
 	}
-	if err := from.declareNoCustomers(d.Schema); err != nil {
+	if err := from.declareNoCustomers(d); err != nil {
 		return nil, err
 	}
 	var messages bytes.Buffer

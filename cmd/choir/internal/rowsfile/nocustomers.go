@@ -5,17 +5,21 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 )
 
 // declareNoCustomers applies --no-customers to a drafted schema.
-func (from SchemaSource) declareNoCustomers(s *schemas.Schema) error {
+func (from SchemaSource) declareNoCustomers(d *infer.Draft) error {
+	s := d.Schema
 	if name := schemas.CustomerColumn(s); from.NoCustomers && name != "" {
 		return usererr.Usage("--no-customers is not allowed, because "+name+" is an owner, "+
 			"session or group column", "if it identifies neither customers nor orders, add --owner none or --group none")
 	}
 	s.NoCustomers = from.NoCustomers
+	d.Questions = slices.DeleteFunc(d.Questions,
+		func(q infer.Question) bool { return from.NoCustomers && q.Flag == "owner" })
 	return nil
 }
 

@@ -97,6 +97,10 @@ func (h *Header) about(subject []string, last string) {
 	}
 }
 
+// Card reports whether a column's name mentions a card or an account, which a customer uses for many
+// payments.
+func Card(name string) bool { return anyIn("card cc konto karten 卡 银行卡", split(name)) }
+
 // split returns the words of a name in lower case, without digits. It splits camelCase and
 // compounds of known words, such as userid, Kundennummer and 用户编号.
 func split(name string) (words []string) {
