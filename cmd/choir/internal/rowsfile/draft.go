@@ -45,7 +45,7 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	if err != nil {
 		return nil, WithHint(err)
 	}
-	if err := from.declareNoCustomers(d.Schema); err != nil {
+	if err := from.declareNoCustomers(d); err != nil {
 		return nil, err
 	}
 	var messages bytes.Buffer
@@ -148,9 +148,6 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 		from, d.Rows))
 	w.line("", nil,
 		"every value listed here is sent to all nodes and coordinators; check that none is personal data")
-	if local := infer.LocalColumns(d); len(local) > 0 {
-		w.line(localMark, local, "")
-	}
 	how, own := d.How, ""
 	if how.Missing, own = infer.SplitMarkers(how.Missing); own != "" {
 		w.line("", nil, "the file also needs words for --missing that are not shown here")
