@@ -67,7 +67,8 @@ local: {epochs: 5, negatives: 4}
 	t.Log(s.choir("job", "watch", "next"))
 	t.Log(s.choir("model", "show", "next"))
 	eventually(t, tier.Timeout, "the node offers item 8", func() error {
-		out, errs, _ := s.try("predict", "next", "history=5 6 7", "--url", http)
+		out, errs, _ := s.try("predict", "next", "history=5 6 7", "--url", http,
+			"--token-file", "shop-3/predict.token")
 		t.Log(out, errs)
 		if !strings.Contains(out, " 8") {
 			return fmt.Errorf("%s%s", out, errs)
@@ -108,7 +109,7 @@ func BenchmarkLatencyOfShop(b *testing.B) {
 	write(b, s.path("purchases.csv"), file.String())
 	write(b, s.path("purchases.json"), string(p.Schema(20).Encode()))
 	write(b, s.path("shop1.yaml"),
-		fmt.Sprintf("name: shop1\ndir: shop1\nhttp: 127.0.0.1:%s\nhealth: 127.0.0.1:%s\n",
+		fmt.Sprintf("name: shop1\ndir: shop1\nhttp: 127.0.0.1:%s\nhealth: 127.0.0.1:%s\nrequire_token: false\n",
 			port, freeport.Port(b)))
 	s.enrol("shop1")
 	s.choir("data", "import", "--config", "shop1.yaml", "--schema", "purchases.json", "purchases.csv")

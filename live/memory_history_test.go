@@ -55,7 +55,8 @@ func TestMemoryOfHistory(t *testing.T) {
 	write(t, s.path("later.csv"), largePayments(1_000_000, 1000))
 	write(t, s.path("raw.yaml"), largePaymentsSchema)
 	write(t, s.path("history.yaml"), largePaymentsSchema+"history: {by: [customer], number: amount}\n")
-	write(t, s.path("n1.yaml"), s.move("name: n1\ndir: n1\nhttp: 127.0.0.1:8081\nmemory: 128MiB\n"))
+	write(t, s.path("n1.yaml"),
+		s.move("name: n1\ndir: n1\nhttp: 127.0.0.1:8081\nmemory: 128MiB\nrequire_token: false\n"))
 	s.until(tier.Timeout, "", "token", "create", "--out", "n1.token")
 	n := s.start("n1", "node", "--join-file", "n1.token", "--config", "n1.yaml")
 	defer n.kill()

@@ -79,12 +79,14 @@ type Config struct {
 	Queries string
 
 	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. On a
-	// non-loopback address, the server requires the bearer token in Dir/http.token.
+	// non-loopback address, the server requires a bearer token: Dir/http.token, or
+	// Dir/predict.token, which can only predict.
 	Certificate, Key string
 
-	// RequireToken makes the prediction server require the bearer token even on a loopback address.
-	// Health probes and Node.Handler never require it.
-	RequireToken bool
+	// RequireToken says whether predictions on a loopback address need a bearer token. If it is nil,
+	// a model that reads stored rows needs one, and other models give their personal prediction only
+	// with one. Health probes and Node.Handler never need a token.
+	RequireToken *bool
 
 	// Origins is a comma-separated list of the web origins that may use the prediction server, such
 	// as https://shop.example. Requests from other web pages are rejected. Programs other than

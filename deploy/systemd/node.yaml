@@ -10,7 +10,7 @@ dir: /var/lib/choir-node
 # Prediction server, for programs on this machine.
 http: 127.0.0.1:8080
 
-# Serve only clients that send the token from the file http.token in dir.
+# Serve only clients that send the token from predict.token or http.token in dir.
 # require_token: true
 
 # Loopback listener for /healthz, /readyz and /metrics.

@@ -97,7 +97,7 @@ func AllowNewNode(dir, name string) error {
 // the node owner may also use the directory. The files with cryptographic keys are overwritten and
 // deleted first, which makes the remaining data unreadable.
 var (
-	ownKeys  = []string{"identity", "http.token*", "move.token"}
+	ownKeys  = []string{"identity", "http.token*", "predict.token", "move.token"}
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
 		"transfers", "spool", "carry", "masks", "columns", "live", "terms",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",

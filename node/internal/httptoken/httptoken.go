@@ -1,8 +1,9 @@
-// Package httptoken keeps the bearer token of a node's prediction server in the node's directory.
+// Package httptoken keeps the bearer tokens of a node's prediction server in the node's directory.
 // Backups and moves carry the token, so that the clients of a replaced node keep working.
 package httptoken
 
 import (
+	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -21,6 +22,8 @@ import (
 const (
 	// File holds the token.
 	File = "http.token"
+	// PredictFile holds the token that can only predict.
+	PredictFile = "predict.token"
 	// formerFile holds the digest of an adopted token, and then the token that it has replaced.
 	formerFile = File + ".former"
 
@@ -72,6 +75,27 @@ func write(dir, token string) error {
 	return seal.WriteFile(filepath.Join(dir, File), []byte(token+"\n"))
 }
 
+// ForPredictions returns the token that can only predict, or "" for an empty token. It is a one-way
+// function of the full token, so it follows that token through backups, moves and revocations.
+func ForPredictions(token string) string {
+	if token == "" {
+		return ""
+	}
+	mac := hmac.New(sha256.New, []byte(token))
+	mac.Write([]byte("choir prediction token"))
+	return hex.EncodeToString(mac.Sum(nil))
+}
+
+// SaveForPredictions writes the prediction token that belongs to a token, unless the file has it.
+func SaveForPredictions(dir, token string) error {
+	path := filepath.Join(dir, PredictFile)
+	want := ForPredictions(token) + "\n"
+	if has, err := seal.ReadPrivate(path); err == nil && string(has) == want {
+		return nil
+	}
+	return seal.WriteFile(path, []byte(want))
+}
+
 // Read returns the token, or "" if the node has no usable one. It changes nothing.
 func Read(dir string) string {
 	b, _ := os.ReadFile(filepath.Join(dir, File)) // Open reports an unreadable file
@@ -95,7 +119,10 @@ func Adopt(dir, token string) error {
 			return err
 		}
 	}
-	return write(dir, token)
+	if err := write(dir, token); err != nil {
+		return err
+	}
+	return SaveForPredictions(dir, token)
 }
 
 // Former returns the token that [Adopt] replaced with `current`, or "". Changing the current token

@@ -12,8 +12,8 @@ import (
 
 // This file implements access control for the prediction server. On a loopback address, any program
 // on this machine is allowed, but web pages are allowed only if their origin is configured. The
-// server also checks the Host header, to prevent DNS rebinding attacks. The bearer token is
-// required on a non-loopback address, and also on loopback if Config.RequireToken is set.
+// server also checks the Host header, to prevent DNS rebinding attacks. The bearer tokens
+// decide what a caller may do; see token.go.
 
 // admit rejects unauthorised requests and responds to CORS preflight requests. It reports whether
 // the request still needs to be handled.
@@ -26,10 +26,10 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 	if !s.admitOrigin(w, r) {
 		return false
 	}
-	if (s.remote || s.requireToken) && !isProbe(r.URL.Path) && !s.authorizes(r) {
+	if !isProbe(r.URL.Path) && s.accessOf(r) == noAccess {
 		// The request needs the token but does not have it. Health probes are exempt from this
 		// check, because they reveal no more than an open port does.
-		s.fail(w, r, newRequestError(failedToken, errToken))
+		s.fail(w, r, newRequestError(failedToken, errPredictToken))
 		return false
 	}
 	return true

@@ -215,7 +215,7 @@ func (s *basketShop) scored(customer float64, q scoring.Request) []string {
 	m := s.models()["toy"]
 	row := make(schemas.Row, m.model.Schema.Values())
 	row[0] = customer
-	got, err := s.scoreBatch(s.t.Context(), m, scoring.EncodeRequest(q, []schemas.Row{row}))
+	got, err := s.scoreBatch(s.t.Context(), m, scoring.EncodeRequest(q, []schemas.Row{row}), fullAccess)
 	s.must(err)
 	return got.Outputs[0].Texts
 }
@@ -238,7 +238,8 @@ func TestNextBasket(t *testing.T) {
 }
 
 func TestOnlyNewOverGRPC(t *testing.T) {
-	s, c := startGRPC(t, Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0"},
+	s, c := startGRPC(t, Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0",
+		RequireToken: new(false)},
 		insecure.NewCredentials())
 	shop := newBasketShop(t)
 	shop.send("a,7,2026-03-11 10:00,i8,1\n")

@@ -76,7 +76,8 @@ func TestRequestsFollowEvents(t *testing.T) {
 	s.send("1773100002,other,,view,i12,\n1773100003,other,,view,i13,\n")
 	s.wantBest("session=other", `"target":"purchase"`, "i12")
 	q := scoring.Request{Model: describedScoring(t, s.Server).Personal, Items: 1, Target: "x"}
-	if _, err := s.scoreBatch(t.Context(), s.models()["toy"], scoring.EncodeRequest(q, nil)); err == nil {
+	_, err := s.scoreBatch(t.Context(), s.models()["toy"], scoring.EncodeRequest(q, nil), fullAccess)
+	if err == nil {
 		t.Error("a scored file ignores the target")
 	}
 	s.post("unavailable", `{"set":["i31"]}`)
@@ -121,7 +122,8 @@ func TestRerankReturnsEveryCandidate(t *testing.T) {
 }
 
 func TestEventsOverGRPC(t *testing.T) {
-	s, c := startGRPC(t, Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0"},
+	s, c := startGRPC(t, Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0",
+		RequireToken: new(false)},
 		insecure.NewCredentials())
 	shop := newBrowsingShop(t)
 	shop.send("1773100000,7,,view,i12,\n1773100001,7,,view,i13,\n")

@@ -42,6 +42,9 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		m, err = s.find(q.Model, "")
 	}
+	if err == nil {
+		err = m.checkAccess(s.accessOf(r))
+	}
 	if err != nil {
 		s.fail(w, r, err)
 		return

@@ -26,7 +26,9 @@ type Config struct {
 	// requires them.
 	Certificate, Key string
 	Origins          string // comma-separated origins of allowed web pages
-	RequireToken     bool   // require the token even on a loopback address
+	// RequireToken says whether predictions on a loopback address need a token. If it is nil, only
+	// those that read stored rows or a personal model do.
+	RequireToken *bool
 }
 
 // Deps holds the dependencies that the caller provides to a prediction server.

@@ -22,10 +22,10 @@ import (
 )
 
 // forecast handles GET and POST /v2/models/NAME/forecast. Like the scoring of a file, it yields to
-// online predictions. It needs the token, because it lists the ids of the table's series.
+// online predictions. It always needs a token, because it lists the ids of the table's series.
 func (s *Server) forecast(w http.ResponseWriter, r *http.Request, m *release) {
-	if !s.authorizes(r) {
-		s.fail(w, r, newRequestError(failedToken, errToken))
+	if s.tokenAccess(r.Header.Get("Authorization")) < predictAccess {
+		s.fail(w, r, newRequestError(failedToken, errPredictToken))
 		return
 	}
 	reply, err := s.forecastExclusive(w, r, m)

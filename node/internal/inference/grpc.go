@@ -80,21 +80,26 @@ func (g *grpcServer) start() (stop func()) {
 	}
 }
 
-// admit is a gRPC interceptor that checks the bearer token. The token is required if the server
-// listens on a non-loopback address or Config.RequireToken is set. Health probes never need it.
+// callerAccess returns what the sender of a call may do.
+func (g *grpcServer) callerAccess(ctx context.Context) access {
+	anonymous := g.anonymousAccess(g.remote)
+	if shown := metadata.ValueFromIncomingContext(ctx, "authorization"); len(shown) == 1 {
+		return max(anonymous, g.tokenAccess(shown[0]))
+	}
+	return anonymous
+}
+
+// admit is a gRPC interceptor that rejects callers without access. Health probes are exempt.
 func (g *grpcServer) admit(
 	ctx context.Context, req any, call *grpc.UnaryServerInfo, answer grpc.UnaryHandler,
 ) (any, error) {
 	probe := call.FullMethod == inference.GRPCInferenceService_ServerLive_FullMethodName ||
 		call.FullMethod == inference.GRPCInferenceService_ServerReady_FullMethodName
-	if (g.remote || g.requireToken) && !probe {
-		shown := metadata.ValueFromIncomingContext(ctx, "authorization")
-		if len(shown) != 1 || !g.accepts(shown[0]) {
-			if call.FullMethod == inference.GRPCInferenceService_ModelInfer_FullMethodName {
-				g.deps.Metrics.failures.WithLabelValues(failedToken).Inc()
-			}
-			return nil, asStatus(newRequestError(failedToken, errToken))
+	if !probe && g.callerAccess(ctx) == noAccess {
+		if call.FullMethod == inference.GRPCInferenceService_ModelInfer_FullMethodName {
+			g.deps.Metrics.failures.WithLabelValues(failedToken).Inc()
 		}
+		return nil, asStatus(newRequestError(failedToken, errPredictToken))
 	}
 	return answer(ctx, req)
 }
@@ -202,7 +207,7 @@ func (g *grpcServer) ModelInfer(
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
 	if err != nil {
-		if m := g.models()[r.ModelName]; m != nil {
+		if m := g.models()[r.ModelName]; m != nil && reasonOf(err) != failedToken {
 			g.stats.recordFailure(m)
 		}
 		g.deps.Metrics.failures.WithLabelValues(reasonOf(err)).Inc()
@@ -220,6 +225,10 @@ func (g *grpcServer) inferMessage(
 ) (*inferReply, error) {
 	m, err := g.find(r.ModelName, r.ModelVersion)
 	if err != nil {
+		return nil, err
+	}
+	caller := g.callerAccess(ctx)
+	if err := m.checkAccess(caller); err != nil {
 		return nil, err
 	}
 	space := scratchPool.Get().(*scratch)
@@ -256,7 +265,7 @@ func (g *grpcServer) inferMessage(
 	for _, o := range r.Outputs {
 		req.Outputs = append(req.Outputs, requestedOutput{o.GetName(), jsonParameters(o.GetParameters())})
 	}
-	return g.predict(ctx, m, req)
+	return g.predict(ctx, m, req, caller)
 }
 
 // jsonParameters converts parameters to their JSON form.

@@ -295,7 +295,7 @@ func TestGRPCReadsGzip(t *testing.T) {
 // With RequireToken, every route and method except the health probes needs the token, even on
 // loopback.
 func TestRequireTokenOnLoopback(t *testing.T) {
-	cfg := Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", RequireToken: true}
+	cfg := Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", RequireToken: new(true)}
 	s, c := startGRPC(t, cfg, insecure.NewCredentials())
 	s.Swap(nodetest.Model(t, "toy", 1), 7, [32]byte{})
 	bearer := "Bearer " + string(s.token)

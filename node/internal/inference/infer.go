@@ -126,6 +126,11 @@ func (a *inferReply) append(b []byte) (body []byte, text int) {
 }
 
 func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
+	caller := s.accessOf(r)
+	if err := m.checkAccess(caller); err != nil {
+		s.fail(w, r, err)
+		return
+	}
 	s.inFlight.Add(1)
 	defer s.inFlight.Add(-1)
 	start := time.Now()
@@ -136,7 +141,7 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 			return newRequestError(failedBody, err)
 		}
 		return decodeInfer(text, tensors, func(req *inferRequest) (err error) {
-			answer, err = s.predict(r.Context(), m, req)
+			answer, err = s.predict(r.Context(), m, req, caller)
 			return err
 		})
 	})
@@ -165,7 +170,7 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 // feedback. It keeps no references to the slices in req, so the caller may reuse them. The caller
 // must call the reply's done function to free the reserved memory.
 func (s *Server) predict(
-	ctx context.Context, m *release, req *inferRequest,
+	ctx context.Context, m *release, req *inferRequest, caller access,
 ) (_ *inferReply, err error) {
 	if req.ModelName != "" && req.ModelName != m.model.Name {
 		return nil, newRequestError(failedModel,
@@ -223,7 +228,7 @@ func (s *Server) predict(
 	if m.model.External != nil {
 		q.Generate = s.generator(ctx, m)
 	}
-	if q.Adjust, err = s.personalAdjuster(answer, req, space.read); err != nil {
+	if q.Adjust, err = s.personalAdjuster(answer, req, space.read, caller); err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}
 	if q.Unavailable, err = s.unavailableItems(m); err != nil {

@@ -37,7 +37,8 @@ func TestListsAndTextsAreBounded(t *testing.T) {
 		}
 	}
 
-	served, client := startGRPC(t, Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0"},
+	served, client := startGRPC(t, Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0",
+		RequireToken: new(false)},
 		insecure.NewCredentials())
 	served.current.Store(s.current.Load())
 	nodetest.WantError(t, client.ask(t.Context(), t, "ModelInfer", fmt.Sprintf(`{"modelName":"toy",

@@ -23,9 +23,10 @@ const (
 // personal model. It returns nil if the request should use the federated model.
 //
 // A personal model needs the individual columns. A request that sends only a "features" tensor
-// (`rows` is nil) therefore always uses the federated model.
+// (`rows` is nil) therefore always uses the federated model. So does a caller without a token,
+// because a personal model can reveal the node's rows.
 func (s *Server) personalAdjuster(
-	reply *inferReply, req *inferRequest, rows []schemas.Row,
+	reply *inferReply, req *inferRequest, rows []schemas.Row, caller access,
 ) (func(outputs []float32), error) {
 	switch asked := parameter(req.Parameters, answerParameter); asked {
 	case nil, personalAnswer:
@@ -34,6 +35,9 @@ func (s *Server) personalAdjuster(
 	default:
 		return nil, fmt.Errorf("the parameter \"answer\" is %.40q; expected shared or personal",
 			fmt.Sprint(asked))
+	}
+	if caller < predictAccess {
+		return nil, nil
 	}
 	reply.personal = rows != nil && reply.release.histories.usesLocalSales()
 	if s.deps.Personal == nil || rows == nil {

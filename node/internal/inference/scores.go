@@ -27,7 +27,9 @@ import (
 func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *release) {
 	about := scoring.Describe(m.model)
 	about.Version, about.Shared = m.version, m.digest
-	_, about.Personal = s.personalModel(m)
+	if s.accessOf(r) >= predictAccess {
+		_, about.Personal = s.personalModel(m)
+	}
 	if s.deps.Recorder != nil {
 		s.deps.Recorder.EndFile(m.model.Name) // an earlier file may have been interrupted
 	}
@@ -107,20 +109,24 @@ func (s *Server) exclusively(ctx context.Context, work func() error) error {
 func (s *Server) scoreExclusive(
 	w http.ResponseWriter, r *http.Request, m *release,
 ) (answers scoring.Predictions, err error) {
+	caller := s.accessOf(r)
+	if err := m.checkAccess(caller); err != nil {
+		return answers, err
+	}
 	err = s.readBody(w, r, func(body []byte) error {
 		return s.exclusively(r.Context(), func() (err error) {
-			answers, err = s.scoreBatch(r.Context(), m, body)
+			answers, err = s.scoreBatch(r.Context(), m, body, caller)
 			return err
 		})
 	})
-	if !s.authorizes(r) { // the counts show which keys are stored, and who was erased
+	if caller < fullAccess { // the counts show which keys are stored, and who was erased
 		answers.Log = predictionlog.Counts{}
 	}
 	return answers, err
 }
 
 func (s *Server) scoreBatch(
-	ctx context.Context, m *release, body []byte,
+	ctx context.Context, m *release, body []byte, caller access,
 ) (a scoring.Predictions, err error) {
 	q, values, err := scoring.DecodeRequest(body)
 	if err != nil {
@@ -128,7 +134,7 @@ func (s *Server) scoreBatch(
 	}
 	scorer, id := scoring.Scorer{Model: m.model, Release: m.predictor, Pause: s.Pauser()}, m.digest
 	scorer.Generate = s.generator(ctx, m)
-	if q.Model != id {
+	if q.Model != id && caller >= predictAccess {
 		scorer.Adjust, id = s.personalModel(m)
 	}
 	if q.Model != id || id == "" {

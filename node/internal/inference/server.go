@@ -47,10 +47,11 @@ type Server struct {
 	grpc            *grpcServer // nil if not configured
 	deps            Deps
 	remote          bool     // true if other machines can reach the server
-	requireToken    bool     // require the token even on loopback
+	requireToken    *bool    // see Config.RequireToken
 	origins         []string // allowed web origins
 	token           token
-	secondToken     atomic.Pointer[token] // see AcceptToken
+	predictToken    token
+	secondTokens    atomic.Pointer[tokenPair] // see AcceptToken
 	recent          *recentPredictions
 	images          imageLimiter
 	bodies, batches memoryLimiter
@@ -159,6 +160,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		return nil, err
 	}
 	s.token = token(own)
+	s.predictToken = token(httptoken.ForPredictions(own))
+	if err := httptoken.SaveForPredictions(cfg.Dir, own); err != nil { // a full disk must not stop serving
+		deps.Log.Warn("cannot write the prediction token", "error", err)
+	}
 	s.AcceptToken(httptoken.Former(cfg.Dir, own))
 	s.http = &http.Server{Handler: s.handler(), ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaderBytes}

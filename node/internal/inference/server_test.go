@@ -37,10 +37,10 @@ func testDeps(log io.Writer) Deps {
 	}
 }
 
-// bareServer returns a server without ports.
+// bareServer returns a server without ports, whose predictions need no token.
 func bareServer(t testing.TB) *Server {
 	s := &Server{deps: testDeps(io.Discard), recent: newRecentPredictions(),
-		skipped: map[string]uint64{}, scoring: semaphore.NewWeighted(1)}
+		skipped: map[string]uint64{}, scoring: semaphore.NewWeighted(1), requireToken: new(false)}
 	s.current.Store(&map[string]*release{})
 	return s
 }

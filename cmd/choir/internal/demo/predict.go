@@ -6,10 +6,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"choir.example/internal/data/schemas"
 )
+
+// endpoint is the URL of a model's predictions, and the bearer token for them.
+type endpoint struct{ url, token string }
 
 // predict waits until a node serves the release, and requests a prediction from it over HTTP.
 func (d *demo) predict(ctx context.Context) error {
@@ -28,9 +34,14 @@ func (d *demo) predict(ctx context.Context) error {
 			return err
 		}
 	}
+	token, err := os.ReadFile(filepath.Join(d.cfg.Dir, name, "predict.token"))
+	if err != nil {
+		return fmt.Errorf("read the node's token: %w", err)
+	}
+	to := endpoint{url: url, token: strings.TrimSpace(string(token))}
 	client := &http.Client{Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
-	answer, err := infer(ctx, client, url, body)
+	answer, err := infer(ctx, client, to, body)
 	if err != nil {
 		return err
 	}
@@ -62,18 +73,18 @@ func (d *demo) predict(ctx context.Context) error {
 	}
 	d.result.Prediction.ModelVersion = reply.Version
 	d.result.HTTPVariant = reply.Parameters.Variant
-	d.result.HTTP, err = latencyHTTP(ctx, client, url, body)
+	d.result.HTTP, err = latencyHTTP(ctx, client, to, body)
 	return err
 }
 
 // latencyHTTP times requests on one connection, one after another.
 func latencyHTTP(
-	ctx context.Context, client *http.Client, url string, body []byte,
+	ctx context.Context, client *http.Client, to endpoint, body []byte,
 ) (Latency, error) {
 	times := make([]time.Duration, 0, 500)
 	for range cap(times) {
 		start := time.Now()
-		if _, err := infer(ctx, client, url, body); err != nil {
+		if _, err := infer(ctx, client, to, body); err != nil {
 			return Latency{}, err
 		}
 		times = append(times, time.Since(start))
@@ -109,12 +120,13 @@ func inferBody(schema *schemas.Schema, row schemas.Row) ([]byte, error) {
 }
 
 // infer posts one request and returns the response body.
-func infer(ctx context.Context, client *http.Client, url string, body []byte) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+func infer(ctx context.Context, client *http.Client, to endpoint, body []byte) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.url, bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("request a prediction: %w", err)
 	}
 	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Authorization", "Bearer "+to.token)
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("request a prediction: %w", err)

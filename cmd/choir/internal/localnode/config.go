@@ -35,13 +35,13 @@ type File struct {
 	Dir string `yaml:"dir"`
 	// host:port of the prediction server; "" disables it. A non-loopback address requires the
 	// "certificate" and "key" settings, and clients must then send the token from the file
-	// http.token in the node's directory
+	// http.token or predict.token in the node's directory
 	HTTP string `yaml:"http"`
 	GRPC string `yaml:"grpc"` // host:port of the gRPC prediction server
-	// require the token even on a loopback address. The token is in the file http.token in the
-	// node's directory. If false, any program on this machine can request predictions, which can
-	// reveal a customer's purchases
-	RequireToken bool `yaml:"require_token"`
+	// whether predictions on a loopback address need a token; see
+	// docs/reference/predictions.md#the-token. If false, any program on this machine can list a
+	// customer's purchases. Default: only for stored rows and personal models
+	RequireToken *bool `yaml:"require_token"`
 	// origins of web pages that may request predictions (CORS), such as https://shop.example
 	Origins     []string `yaml:"origins"`
 	Certificate string   `yaml:"certificate"` // PEM file with the prediction server's TLS certificate
