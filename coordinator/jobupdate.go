@@ -171,6 +171,7 @@ func (c *Coordinator) addUpdate(
 ) {
 	out.Spec, out.TableSettings = j.MustSpec(), currentTableSettings(j)
 	out.Keys = j.Keys
+	out.KeepReleases = j.Routine.KeepReleases
 	if j.Update == nil {
 		return
 	}

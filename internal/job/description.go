@@ -176,6 +176,7 @@ func Defaults() Description {
 		StudentRows: 20_000, StudentTemperature: 2, StudentEpochs: 15,
 		StudentRate:    jobspec.DefaultStudentRate,
 		PresentPercent: 50, Seen: 24 * time.Hour, KeepModels: jobspec.DefaultKeepModels,
+		KeepReleases: 30,
 	}
 }
 

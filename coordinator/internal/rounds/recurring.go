@@ -143,7 +143,7 @@ func (rs *Rounds) DescribeRun(
 		}
 		out.Notes = append(out.Notes, note)
 	}
-	if n := j.Routine.KeepReleases; n > 0 {
+	if n := j.Routine.KeepReleases; n > 0 && j.MustSpec().EveryMs > 0 {
 		out.Notes = append(out.Notes, "the job keeps "+format.Count(int(n), "release"))
 	}
 	if j.Plan.Trial && j.Wakes > 0 && j.Ending.Outcome != state.RunReleased {

@@ -25,8 +25,8 @@ type Privacy struct {
 	// differential privacy: "example" protects each row or user (DP-SGD), "node" protects each
 	// device and trusts the coordinators (DP-FedAvg), and "none" disables it; default: none
 	Protect string `json:"protect,omitempty" yaml:"protect"`
-	// column that identifies users, so that all rows of a user are protected together; default:
-	// each row is protected individually
+	// column that identifies users, so that all rows of a user are protected together; "" protects
+	// each row individually; default: the schema's owner column in a job file, if there is one
 	User    string  `json:"user,omitempty" yaml:"user"`
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon"` // privacy budget of the whole job
 	// delta of the (epsilon, delta) guarantee

@@ -10844,6 +10844,7 @@ type JobStatus struct {
 	Keys            []string          `protobuf:"bytes,400,rep,name=keys,proto3" json:"keys,omitempty"`                                              // of spec; set only by GetJob; see SubmitJobRequest.keys
 	PendingSpec     *JobSpec          `protobuf:"bytes,201,opt,name=pending_spec,json=pendingSpec,proto3" json:"pending_spec,omitempty"`             // set only by GetJob; the specification in the pending job update
 	PendingKeys     []string          `protobuf:"bytes,401,rep,name=pending_keys,json=pendingKeys,proto3" json:"pending_keys,omitempty"`             // of pending_spec; set only by GetJob
+	KeepReleases    uint32            `protobuf:"varint,402,opt,name=keep_releases,json=keepReleases,proto3" json:"keep_releases,omitempty"`         // set only by GetJob; see JobRoutine
 	Update          *JobUpdate        `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending job update; set only by GetJob, for a recurring job
 	Personalise     bool              `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // see JobSpec.personalise; not set in a list of jobs
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // set only by GetJob, and only for operators
@@ -11159,6 +11160,13 @@ func (x *JobStatus) GetPendingKeys() []string {
 		return x.PendingKeys
 	}
 	return nil
+}
+
+func (x *JobStatus) GetKeepReleases() uint32 {
+	if x != nil {
+		return x.KeepReleases
+	}
+	return 0
 }
 
 func (x *JobStatus) GetUpdate() *JobUpdate {
@@ -22403,7 +22411,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
 	"\achanges\x18\x04 \x01(\bR\achanges\x12\x13\n" +
-	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xc0\r\n" +
+	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xe6\r\n" +
 	"\tJobStatus\x12\x13\n" +
 	"\x04held\x18\xb8\x03 \x01(\x04R\x04held\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -22451,7 +22459,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x13\n" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x125\n" +
 	"\fpending_spec\x18\xc9\x01 \x01(\v2\x11.choir.v1.JobSpecR\vpendingSpec\x12\"\n" +
-	"\fpending_keys\x18\x91\x03 \x03(\tR\vpendingKeys\x12+\n" +
+	"\fpending_keys\x18\x91\x03 \x03(\tR\vpendingKeys\x12$\n" +
+	"\rkeep_releases\x18\x92\x03 \x01(\rR\fkeepReleases\x12+\n" +
 	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12D\n" +
 	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x12&\n" +

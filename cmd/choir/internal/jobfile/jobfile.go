@@ -195,6 +195,7 @@ func newSubmission(
 	}
 	s.file = *j
 	s.Keys = s.keys()
+	s.defaultUser()
 	if s.Spec, err = s.resolve(); err != nil {
 		return nil, err
 	}

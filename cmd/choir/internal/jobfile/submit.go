@@ -23,7 +23,7 @@ func (s *Submission) Submit(
 	if err := s.inheritRelease(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}
-	if err := s.checkSequenceModel(); err != nil {
+	if err := cmp.Or(s.checkSequenceModel(), s.checkUser()); err != nil {
 		return err
 	}
 	if err := s.checkResults(nil); err != nil {

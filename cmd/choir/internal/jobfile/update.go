@@ -52,6 +52,7 @@ func (s *Submission) resolveUpdate(
 ) error {
 	pending := s.repeatedUpdate(ctx, to, present)
 	kept, err := s.applyTo(ctx, to, cmp.Or(pending, present), stderr)
+	kept = append(kept, s.keepReleases(present)...)
 	if pending != nil {
 		s.Keys = nil // the update stays without keys, so that the file repeats it next time too
 	}
@@ -61,6 +62,22 @@ func (s *Submission) resolveUpdate(
 			strings.Join(kept, ", "))
 	}
 	return err
+}
+
+// keepReleases applies the rule of updates to keep_releases, which is not part of the specification.
+// It returns that key if the job keeps a value other than a new job's.
+func (s *Submission) keepReleases(present *choirv1.JobStatus) (kept []string) {
+	const key = "keep_releases"
+	previous := present.Keys
+	if present.PendingSpec != nil { // the key took effect at once
+		previous = present.PendingKeys
+	}
+	if slices.Contains(s.Keys, key) || slices.Contains(previous, key) ||
+		present.KeepReleases == s.file.KeepReleases {
+		return nil
+	}
+	s.Routine.KeepReleases = present.KeepReleases
+	return []string{key}
 }
 
 // applyTo sets s.Spec to the result of applying the file to the job `present`. It returns the keys
@@ -76,7 +93,7 @@ func (s *Submission) applyTo(
 	if err != nil {
 		return nil, err
 	}
-	keptMasks := s.keepMasks(stored)
+	keptProtection := append(s.keepMasks(stored), s.keepUser(stored)...)
 	fresh, err := s.describeAsNew(ctx, to, present.Spec, stderr)
 	if err != nil {
 		return nil, err
@@ -102,7 +119,7 @@ func (s *Submission) applyTo(
 		!slices.Contains(present.Keys, "duration") {
 		s.FitDuration = false
 	}
-	return slices.DeleteFunc(append(keptMasks, kept...), isStart), nil
+	return slices.DeleteFunc(append(keptProtection, kept...), isStart), nil
 }
 
 // isStart reports whether a key is that of the job's starting release. The coordinator sets the

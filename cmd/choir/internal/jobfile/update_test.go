@@ -21,7 +21,7 @@ func statusOf(s *Submission) *choirv1.JobStatus {
 	if s.FitDuration {
 		spec.LongestMs = 1
 	}
-	return &choirv1.JobStatus{Spec: spec, Keys: s.Keys}
+	return &choirv1.JobStatus{Spec: spec, Keys: s.Keys, KeepReleases: s.Routine.KeepReleases}
 }
 
 // updated returns the update of a job by the file at path, and the printed notes.
@@ -219,5 +219,30 @@ func TestMergedValuesDoNotChangeTheKindOfModel(t *testing.T) {
 	stored := read("a, b, c").schema
 	if file := read("a, b"); !file.changesModel(stored, false) || file.changesModel(stored, true) {
 		t.Error("only a class that the file has removed may change the model")
+	}
+}
+
+func TestKeepReleases(t *testing.T) {
+	if s, _, _ := submitted(t, "", current); s.Routine.KeepReleases != 30 {
+		t.Errorf("a new job keeps %d releases", s.Routine.KeepReleases)
+	}
+	for _, c := range []struct {
+		before, after string
+		stored, want  uint32
+		named         bool
+	}{
+		{"", "", 30, 30, false},
+		{"", "", 0, 0, true},
+		{"", "keep_releases: 30", 0, 30, false},
+		{"", "keep_releases: 0", 30, 0, false},
+		{"keep_releases: 5", "", 5, 30, false},
+	} {
+		before, _, _ := submitted(t, c.before, current)
+		present := statusOf(before)
+		present.KeepReleases = c.stored
+		got, note := updated(t, present, jobFile(t, c.after), current)
+		if got.Routine.KeepReleases != c.want || strings.Contains(note, "keep_releases") != c.named {
+			t.Errorf("%+v: keeps %d; %s", c, got.Routine.KeepReleases, note)
+		}
 	}
 }

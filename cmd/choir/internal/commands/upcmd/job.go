@@ -71,6 +71,8 @@ func (j *folderJob) readJob(ctx context.Context) (err error) {
 		}
 		// Use the job's resolved privacy settings. Unlike those in job.yaml, they include the
 		// defaults, and an epsilon derived from the noise level.
+		// A stored job keeps its privacy unit, so only a unit that the file names is required.
+		settings.Privacy.User = j.privacy.User
 		j.privacy = settings.Privacy
 	}
 	if j.job.SchemaFile == "" {
