@@ -20,13 +20,13 @@ import (
 // RootFlags are the flags that locate the root key file and its passphrase.
 type RootFlags struct {
 	RootKey    string `name:"root-key" help:"The root key file, encrypted with age. Keep it away from the coordinators." placeholder:"FILE" default:"root.key" type:"path"`
-	Passphrase string `name:"passphrase-file" help:"File with mode 0600 whose first line is the root key's passphrase, or - for standard input. Without this flag, you are prompted." placeholder:"FILE" env:"CHOIR_PASSPHRASE_FILE"`
+	Passphrase string `name:"passphrase-file" help:"File with mode 0600 whose first line is the root key's passphrase, or - for standard input. Default: the passphrase that choir invite saved, or else a prompt." placeholder:"FILE" env:"CHOIR_PASSPHRASE_FILE"`
 }
 
-// ReadPassphrase reads the root key's passphrase from --passphrase-file, or prompts for it.
+// ReadPassphrase reads the root key's passphrase from its file, or prompts for it.
 func (r *RootFlags) ReadPassphrase(t *cli.Terminal, fresh bool) (string, error) {
-	if r.Passphrase != "" {
-		return cli.ReadSecretLine("passphrase file", r.Passphrase)
+	if path := r.PassphraseFile(); path != "" {
+		return cli.ReadSecretLine("passphrase file", path)
 	}
 	return cli.AskPassphrase(t, "passphrase for "+r.RootKey, fresh)
 }

@@ -134,8 +134,8 @@ func (c *rotateRootCommand) rotateRoot(
 // openNewRoot opens the new root key file, or creates it if it does not exist.
 func (c *rotateRootCommand) openNewRoot(t *cli.Terminal, f *client.Federation) (*seal.Root, error) {
 	flags := client.RootFlags{RootKey: c.New, Passphrase: c.NewPassphrase}
-	if flags.Passphrase == "" && c.Passphrase != "-" {
-		flags.Passphrase = c.Passphrase
+	if flags.Passphrase == "" && c.Passphrase != "" && c.Passphrase != "-" {
+		flags.Passphrase = c.PassphraseFile()
 	}
 	if _, err := os.Lstat(c.New); err == nil {
 		root, err := flags.ReadKey(t)

@@ -19,9 +19,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// passphraseFile is the file that stores the root key's passphrase. To avoid prompting the user,
-// `choir up` generates a random passphrase. Such a passphrase cannot be guessed, so a low scrypt
-// work factor is sufficient.
+// passphraseFile is the file that stores the root key's passphrase until the first invitation; see
+// movePassphrase. To avoid prompting the user, `choir up` generates a random passphrase. Such a
+// passphrase cannot be guessed, so a low scrypt work factor is sufficient.
 const (
 	passphraseFile       = "root.passphrase"
 	passphraseWorkFactor = 10

@@ -51,6 +51,9 @@ The file contains a join token and the terms: each job's purpose, schema, protec
 cohort. In a directory with local shops, it also has their number and date formats. It contains no
 rows. Anyone who has the file can join, so send it over a trusted channel.
 
+The first invitation moves the root key's passphrase from the directory of choir up to your
+configuration directory, and prints it once.
+
 Invite an enrolled node again if the coordinator's address has changed, or if the node's certificate
 expired over 30 days ago. The node keeps its name, keys and data.
 
@@ -101,6 +104,12 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if err := seal.WriteFile(out, append(text, '\n')); err != nil {
 		return err
+	}
+	if d != nil {
+		if err := d.movePassphrase(); err != nil {
+			fmt.Fprintf(t.Err, "choir: warning: the root key's passphrase stays in %s: %v\nhint: move that "+
+				"file away from the key\n", d.folder.Path(passphraseFile), err)
+		}
 	}
 	return c.printInstructions(t, out, inv, enrolled != nil)
 }

@@ -167,7 +167,10 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 	if s.Console != "" {
 		fmt.Fprintf(&b, "console      %s\n", s.Console)
 	}
-	if s.RootKey != "" {
+	if s.RootKey != "" && !cli.Exists(filepath.Join(s.Folder, passphraseFile)) {
+		fmt.Fprintf(&b, "root key     %s\n             Daily work does not need it, so move it to a drive "+
+			"that you keep locked away.\n", s.RootKey)
+	} else if s.RootKey != "" {
 		fmt.Fprintf(&b, "root key     %s (its passphrase is in %s, in the same directory)\n"+
 			"             Anyone who has both files controls the federation. Daily work needs neither, "+
 			"so\n             move them to a drive that you keep locked away: mv %s DRIVE\n",
