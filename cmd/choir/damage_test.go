@@ -134,7 +134,7 @@ func (d *damagedShop) doEverything() {
 		func(name string, _ []byte) bool { return !strings.HasPrefix(name, "release-") })
 	d.choir("model recall m --version 2 --reason why --yes")
 	d.runJob("masked", "publish: none\nprivacy: {updates: masked}")
-	d.runJob("private", "publish: none\nprivacy: {protect: example, epsilon: 2}")
+	d.runJob("private", "publish: none\nprivacy: {protect: example, epsilon: 2, user: ''}")
 	d.choir("privacy erase --owner-file %s --nodes n1 --reason why --context ./olga",
 		d.write("owner", "customer-2\n"))
 	time.Sleep(10 * time.Second)

@@ -111,6 +111,7 @@ func (l *life) checkHistory(s *lifeShop) {
 // whole customers, and reads no history but theirs, may train.
 func (l *life) submitPrivate() bool {
 	const own, user = "history: {by: [customer]},", ", user: customer"
+	const rows = `, user: ""`
 	var refusal string
 	submit := func(name, history, inherit, user string) bool {
 		l.write("private.yaml", "%s", strings.NewReplacer(lifeHistory, history,
@@ -128,13 +129,13 @@ func (l *life) submitPrivate() bool {
 		return ok
 	}
 	name := l.jobName()
-	for _, c := range [][3]string{{lifeHistory, "inherit: true", user}, {own, "inherit: false", ""}} {
+	for _, c := range [][3]string{{lifeHistory, "inherit: true", user}, {own, "inherit: false", rows}} {
 		if submit(name, c[0], c[1], c[2]) || !strings.Contains(refusal, "history") {
 			l.failf(ruleUnit, "job %s was not refused for its history: %s", name, refusal)
 		}
 	}
 	// Only the nodes know that their rows have inherited values.
-	if submit(name+"-lines", "", "inherit: false", "") {
+	if submit(name+"-lines", "", "inherit: false", rows) {
 		l.try("job stop %s-lines", name)
 		if senders := l.sendersTo(name + "-lines"); senders != nil {
 			l.failf(ruleUnit, "%v trained on inherited values", senders)

@@ -143,7 +143,7 @@ func TestImportedModelTrainsOn(t *testing.T) {
 	t.Parallel()
 	const (
 		all, body = "body.0 body.3 head", "architecture: {frozen: [body.*]}\n"
-		private   = "protect: example, epsilon: 8, sample_rate: 0.1"
+		private   = `protect: example, user: "", epsilon: 8, sample_rate: 0.1`
 	)
 	withImportedModel(t, func(l *life) {
 		for i, c := range []struct {

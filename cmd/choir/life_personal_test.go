@@ -123,7 +123,7 @@ func TestOwnersDecideOnPersonalModels(t *testing.T) {
 			l.failf(rulePrinted, "%v is left", left)
 		}
 
-		const private = "privacy: {protect: example, epsilon: 8}"
+		const private = `privacy: {protect: example, epsilon: 8, user: ""}`
 		l.write("job.yaml", "name: p\nschema: schema-0.yaml\npersonalise: true\n%s\n", private)
 		l.refuses("job submit ./job.yaml", "personalise: true in node.yaml")
 		l.reconfigure(odd, "serve_worse: true")

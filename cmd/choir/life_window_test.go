@@ -8,7 +8,7 @@ import (
 // submitWindowed trains with differential privacy on a window of recent days, which requires a key
 // column. A participating shop must show the budget spent for those days, and none for future rows.
 func (l *life) submitWindowed() bool {
-	name, user := fmt.Sprint("j", l.taken[len(l.taken)-1].number), ""
+	name, user := fmt.Sprint("j", l.taken[len(l.taken)-1].number), `, user: ""`
 	if l.kind.label == nil {
 		user = ", user: customer"
 	}
