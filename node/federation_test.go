@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -259,7 +260,7 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 	n := open(t, cfg, deps)
 	fill(t, n.Store(), schema, parts[1])
 	stop := running(t, n)
-	train := func(name string, rate float64) {
+	train := func(name string, rate float64, validation []byte) {
 		t.Helper()
 		spec := federation.PurchaseJob(schema, 2, 4, 0)
 		spec.Name, spec.StudentRows, spec.StudentEpochs, spec.DurationMs = name, 64, 1, 60_000
@@ -272,10 +273,11 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 		if spec.Algorithm, err = jobspec.Encode(settings); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.Operator().SubmitJob(ctx, &choirv1.SubmitJobRequest{Spec: spec}); err != nil {
+		req := &choirv1.SubmitJobRequest{Spec: spec, Validation: validation}
+		if _, err := f.Operator().SubmitJob(ctx, req); err != nil {
 			t.Fatal(err)
 		}
-		if s, err := f.WaitJob(ctx, spec.Name, nil); err != nil || s.State != "finished" {
+		if s, err := f.WaitJob(ctx, spec.Name, nil); err != nil || s.State != "finished" || s.Held > 0 {
 			t.Fatalf("job: %v, %v", s, err)
 		}
 	}
@@ -296,14 +298,25 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 	serves := func(version uint64) func(*node.Status) bool {
 		return func(s *node.Status) bool { return len(s.Models) == 1 && s.Models[0].Version == version }
 	}
-	train("learns", .1)
+	train("learns", .1, nil)
 	until("the first release", serves(1))
 	s := until("a model trained alone",
 		func(s *node.Status) bool { return len(s.Evaluations) == 1 && s.Evaluations[0].Alone != nil })
 	if w := s.Evaluations[0]; w.Figure != "AUC" || *w.Alone < .7 || w.Others == nil || *w.Others < .7 {
 		t.Errorf("%v", w)
 	}
-	train("hardly", 1e-9)
+	// On public rows that differ only in their label, the release gate cannot tell the models apart.
+	var twins []schemas.Row
+	for i := range 20 {
+		row := slices.Clone(parts[0].Train[0])
+		row[schema.LabelPlace()] = float64(i % 2)
+		twins = append(twins, row)
+	}
+	var public bytes.Buffer
+	if err := readers.WriteCSV(&public, schema, twins); err != nil {
+		t.Fatal(err)
+	}
+	train("hardly", 1e-9, public.Bytes())
 	s = until("the second release",
 		func(s *node.Status) bool { return len(s.Evaluations) == 1 && s.Evaluations[0].Refused != nil })
 	if !serves(1)(s) || s.Evaluations[0].Refused.Release != 2 {

@@ -75,7 +75,8 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	} else {
 		// A run that is evaluated on recent rows needs no second comparison on those.
 		var recent review.Window
-		if served, _ := s.Newest(spec.Model); j.Plan.Validation.All() {
+		if j.Plan.Validation.All() {
+			served, _ := s.Newest(spec.Model)
 			recent = served.Train
 		}
 		measured = nodeScores(j, p, recent)

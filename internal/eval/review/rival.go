@@ -79,8 +79,11 @@ func DroppedLabel(job, served *schemas.Schema) string {
 // rows have all columns and values that the model reads, or if it reads sequences of the label.
 func OwnInputs(job, served *schemas.Schema) *schemas.Schema {
 	covered := func(c schemas.Column) bool {
-		return !c.Feature() || c.Name == served.Label || slices.ContainsFunc(job.Columns,
-			func(o schemas.Column) bool { return o.Name == c.Name && o.Covers(&c) })
+		return !c.Feature() || c.Name == served.Label ||
+			slices.ContainsFunc(job.Columns, func(o schemas.Column) bool {
+				o.Required = c.Required // both models get the job's rows in any case
+				return o.Name == c.Name && o.Covers(&c)
+			})
 	}
 	lacks := slices.ContainsFunc(served.Columns, func(c schemas.Column) bool { return !covered(c) })
 	if !lacks || served.Gathers() {
