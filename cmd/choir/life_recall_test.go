@@ -225,8 +225,8 @@ func TestRecallAndJobs(t *testing.T) {
 		l.refuses("model promote m --force", "not the current canary")
 		l.allServe(3)
 
-		l.trainJob("second", 5, "")
-		l.trainJob("daily", 4, "every: 10m")
+		l.trainJob("second", 4, "start: m")
+		l.trainJob("daily", 5, "every: 10m")
 		var off []*lifeShop
 		for _, s := range l.running() {
 			l.switchOff(s)

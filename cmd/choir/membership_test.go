@@ -38,7 +38,7 @@ func withChain(t *testing.T, parties int, story func(*chain)) {
 			c.join(fmt.Sprint("n", i+1))
 		}
 		for i, keys := range []string{"schema: sales.yaml",
-			"schema: visits.yaml, architecture: {name: mlp, hidden: [2]}, rounds: 4, student_rows: 64",
+			"schema: visits.yaml, architecture: {name: mlp, hidden: [2]}, rounds: 6, student_rows: 64",
 			"schema: visits.yaml, architecture: {name: trees, depth: 1}, rounds: 3"} {
 			c.write("job.yaml", "{name: %s, %s, every: %v, parties: %d, privacy: {updates: masked}}",
 				chainJobs[i], keys, chainEvery, parties)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/platform/osfile"
+	"choir.example/privacy/seal"
 )
 
 // SavedPassphrasePath returns where the user's configuration directory keeps the passphrase of a
@@ -23,6 +25,19 @@ func SavedPassphrasePath(rootKey string) (string, error) {
 	}
 	digest := sha256.Sum256(key)
 	return filepath.Join(base, "choir-passphrases", fmt.Sprintf("%x", digest[:16])), nil
+}
+
+// SavePassphrase stores the passphrase of a root key file at its SavedPassphrasePath, and returns
+// that path.
+func SavePassphrase(rootKey, passphrase string) (string, error) {
+	path, err := SavedPassphrasePath(rootKey)
+	if err != nil {
+		return "", err
+	}
+	if err := osfile.MkdirAll(filepath.Dir(path)); err != nil {
+		return "", err
+	}
+	return path, seal.WriteFile(path, []byte(passphrase+"\n"))
 }
 
 // PassphraseFile returns the file that holds the root key's passphrase, or "" if the user must be

@@ -162,7 +162,10 @@ func newSubmission(
 ) (_ *Submission, err error) {
 	path := from.path
 	s := &Submission{SubmitJobRequest: &choirv1.SubmitJobRequest{FitDuration: j.Duration == nil},
-		SchemaFile: yamlfile.Beside(path, j.Schema), source: from}
+		source: from}
+	if j.Schema != "" {
+		s.SchemaFile = yamlfile.Beside(path, j.Schema)
+	}
 	if j.Schema != "" {
 		table, err := rowsfile.ReadTableSchema(s.SchemaFile)
 		if err != nil {

@@ -34,15 +34,15 @@ func (s *Submission) impliedUser() *schemas.Column {
 }
 
 // defaultUser sets privacy.user to the owner column. It leaves an owner that may be empty to
-// checkUser, because the file may belong to a stored job that protects rows.
+// CheckUser, because the file may belong to a stored job that protects rows.
 func (s *Submission) defaultUser() {
 	if owner := s.impliedUser(); owner != nil && owner.Required {
 		s.file.Privacy.User = owner.Name
 	}
 }
 
-// checkUser refuses a new job that would protect only rows although its file does not say so.
-func (s *Submission) checkUser() error {
+// CheckUser refuses a new job that would protect only rows although its file does not say so.
+func (s *Submission) CheckUser() error {
 	owner := s.impliedUser()
 	if owner == nil || owner.Required {
 		return nil
@@ -50,7 +50,7 @@ func (s *Submission) checkUser() error {
 	return usererr.WithHint(fmt.Errorf("%s: a private job protects all rows of one %s together, but "+
 		"that column may be empty", s.path, owner.Name),
 		`add required: true to the column in the schema, or protect only single rows by adding `+
-			`user: "" under privacy`)
+			`user: "" under privacy; a node whose private policy has no user accepts only the latter`)
 }
 
 // keepUser makes a file that omits privacy.user keep the privacy unit of the stored job. It returns

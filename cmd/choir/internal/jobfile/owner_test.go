@@ -55,7 +55,7 @@ func TestAPrivateJobProtectsTheOwner(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.checkUser(); settings.Privacy.User != c.user || (err != nil) != c.refused {
+		if err := s.CheckUser(); settings.Privacy.User != c.user || (err != nil) != c.refused {
 			t.Errorf("%+v: user %q, %v", c, settings.Privacy.User, err)
 		}
 	}

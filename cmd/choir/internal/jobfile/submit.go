@@ -26,7 +26,7 @@ func (s *Submission) Submit(
 	if err := s.inheritRelease(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}
-	if err := cmp.Or(s.checkSequenceModel(), s.checkUser()); err != nil {
+	if err := cmp.Or(s.checkSequenceModel(), s.CheckUser()); err != nil {
 		return err
 	}
 	if err := s.checkResults(nil); err != nil {

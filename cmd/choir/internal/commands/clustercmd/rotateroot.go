@@ -163,5 +163,12 @@ func (c *rotateRootCommand) openNewRoot(t *cli.Terminal, f *client.Federation) (
 	if err != nil {
 		return nil, err
 	}
-	return root, seal.WriteRootKey(c.New, root, pass, t.ScryptWork)
+	if err := seal.WriteRootKey(c.New, root, pass, t.ScryptWork); err != nil {
+		return nil, err
+	}
+	// Commands look a saved passphrase up by its key, so the new key needs its own copy.
+	if saved, _ := client.SavedPassphrasePath(c.RootKey); saved != "" && flags.Passphrase == saved {
+		_, err = client.SavePassphrase(c.New, pass)
+	}
+	return root, err
 }

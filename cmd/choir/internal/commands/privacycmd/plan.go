@@ -97,6 +97,9 @@ func (c *planCommand) experimentOfJob(
 	if err != nil {
 		return x, err
 	}
+	if err := file.CheckUser(); err != nil {
+		return x, err
+	}
 	d, err := job.FromSpec(file.Spec)
 	if err != nil {
 		return x, err

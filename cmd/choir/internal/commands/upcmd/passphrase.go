@@ -3,11 +3,9 @@ package upcmd
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 )
 
@@ -27,14 +25,8 @@ func (d *deployment) movePassphrase() error {
 	if _, err := seal.ReadRootKey(d.folder.RootKey(), pass); err != nil {
 		return err
 	}
-	to, err := client.SavedPassphrasePath(d.folder.RootKey())
+	to, err := client.SavePassphrase(d.folder.RootKey(), pass)
 	if err != nil {
-		return err
-	}
-	if err := osfile.MkdirAll(filepath.Dir(to)); err != nil {
-		return err
-	}
-	if err := seal.WriteFile(to, []byte(pass+"\n")); err != nil {
 		return err
 	}
 	fmt.Fprintf(d.t.Err, "choir: moved the root key's passphrase to %s, where your commands find it\n"+
