@@ -165,8 +165,6 @@ func newSubmission(
 		source: from}
 	if j.Schema != "" {
 		s.SchemaFile = yamlfile.Beside(path, j.Schema)
-	}
-	if j.Schema != "" {
 		table, err := rowsfile.ReadTableSchema(s.SchemaFile)
 		if err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
