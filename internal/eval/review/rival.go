@@ -52,8 +52,10 @@ func WhyIncomparable(job, served *schemas.Schema) string {
 		return "it has another horizon, step, totals or label delay"
 	case Comparable(job, served):
 		return ""
-	case served.Gathers() || slices.ContainsFunc(served.FeatureColumns(), hasEncoder):
-		return "it reads a sequence or an encoded text, and other columns than the job"
+	case slices.ContainsFunc(served.FeatureColumns(), hasEncoder):
+		return "it has a text encoder, and the job has another encoder or lacks one of its columns"
+	case served.Gathers():
+		return "it reads a sequence, and the job lacks one of its columns"
 	}
 	return ""
 }
