@@ -152,7 +152,7 @@ func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 	}
 	if r.number >= 0 {
 		usual := p.first(rows).numbers.minus(p.until(seen - windows[len(windows)-1]*r.step).numbers)
-		f = append(f, float64(finite(row[r.number]))-usual.mean())
+		r.Features(row)[k*r.width+len(f)] = float64(finite(row[r.number])) - usual.mean()
 	}
 	return true
 }
