@@ -226,7 +226,7 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part attemptRange, now time
 			rs.Sum = r.Sum[:]
 		}
 		if len(r.Evaluation) > 0 && r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-			rs.Evaluation = r.Evaluation[0].Status(labelTask())
+			rs.Evaluation = r.TrainingStatus(labelTask())
 		}
 		out.Rounds = append(out.Rounds, rs)
 	}

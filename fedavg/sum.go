@@ -45,6 +45,9 @@ type Sum struct {
 	// Salt is the XOR of the payloads' salts (see Header.Salt), and is zero unless they come from
 	// devices. It is secret as long as one of them is. It enters the digest but not the encoding.
 	Salt [32]byte
+	// Differences is the sum of Update.Differences over masked updates. It enters neither the digest nor
+	// the encoding.
+	Differences []int64
 
 	// summed is true if vectors are added without being multiplied by the update's weight (see
 	// Shape.Summed).
@@ -191,6 +194,7 @@ func (s *Sum) Merge(o *Sum) error {
 		addEvaluation(&s.Evaluations[i], &o.Evaluations[i], 1)
 		s.Evaluated[i] += o.Evaluated[i]
 	}
+	addCounts(&s.Differences, o.Differences, 1)
 	s.Cut.add(o.Cut, 1)
 	s.Weight += o.Weight
 	s.Count += o.Count

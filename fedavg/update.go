@@ -62,6 +62,9 @@ type Update struct {
 	// that the node received. In an evaluation round, there is one for each candidate model, in
 	// order.
 	Evaluations []model.Evaluation
+	// Differences compares the evaluated models in a masked job that needs no complete fixed sets. Only
+	// secure aggregation transmits it.
+	Differences []int64
 	// Cut counts the coordinates in Vectors that were clamped to the range of the quantisation
 	// grid. If the node does not report this count, Cut.Updates is 0; otherwise it is 1.
 	Cut    Cut
@@ -121,5 +124,6 @@ func (u *Update) Clone() *Update {
 		c.Vectors[i] = slices.Clone(v)
 	}
 	c.Scalars, c.Evaluations = slices.Clone(u.Scalars), slices.Clone(u.Evaluations)
+	c.Differences = slices.Clone(u.Differences)
 	return &c
 }

@@ -73,6 +73,9 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 		all.add(f.key, "from "+was.formatSetting(f.key, f.usual, f.was)+" to "+
 			now.formatSetting(f.key, f.usual, f.now))
 	}
+	if to.Differences && !from.Differences && was.Privacy.Updates == now.Privacy.Updates {
+		all.add("protocol", "releases no longer need complete fixed sets")
+	}
 	if was.BoundsCounts() && !was.BoundedCounts && now.BoundedCounts {
 		all.add("protocol", "each device's counts are now bounded")
 	}

@@ -253,4 +253,6 @@ const (
 	// ReleaseGate holds a job's model if it is clearly worse than the served release or the baseline.
 	// Nodes evaluate a served model that reads more than the job's schema has.
 	ReleaseGate Feature = V7
+	// Differences lets a masked network stop early and release without complete fixed sets.
+	Differences Feature = V7
 )

@@ -152,6 +152,12 @@ const (
 	WorseForRows   Code = "WORSE_FOR_ROWS"
 	LossNotLower   Code = "LOSS_NOT_LOWER"
 	MetricDegraded Code = "METRIC_DEGRADED"
+
+	// A masked network knows only the differences between its models.
+	DiffersFromServed Code = "DIFFERS_FROM_SERVED"
+	GainTooSmall      Code = "GAIN_TOO_SMALL"
+	TrailsWithinNodes Code = "TRAILS_WITHIN_NODES"
+	NoCompleteSet     Code = "NO_COMPLETE_SET"
 )
 
 // Reasons why the release gate holds a model. ReleaseHeld takes one of the others as an argument.

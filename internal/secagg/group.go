@@ -47,6 +47,17 @@ func (g *Group) Evaluates(sharers Set) bool {
 	return sure >= g.HideAmong+g.Colluders
 }
 
+// SetEvaluates is like Evaluates for a fixed set within the group, of which no member can drop out.
+func (g *Group) SetEvaluates(set Set) bool {
+	evaluated := 0
+	for i := range (set & g.all()).All() {
+		if g.Members[i].Evaluated {
+			evaluated++
+		}
+	}
+	return evaluated >= g.HideAmong+g.Colluders
+}
+
 // Message encodes the group, to be sent to every member for Node.Share.
 func (g *Group) Message() []byte {
 	b := make([]byte, 0, 5+len(g.Members)*memberSize)

@@ -219,6 +219,14 @@ func (regressionTask) LabelDeviation(e *model.Evaluation) int64 {
 	return toLabelUnit(e, math.Sqrt(max(labelVariance(e), 0)))
 }
 
+// MeanSquaredErrors returns the model's mean squared error in the label's unit, and that of always
+// predicting the mean in the model's statistics. The evaluation must have examples.
+func (regressionTask) MeanSquaredErrors(e *model.Evaluation) (own, constant float64) {
+	exponent := 2 * (int(e.Sums[sumExponents]/e.Examples) - exponentBias)
+	own = math.Ldexp(meanSquaredError(e), exponent)
+	return own, math.Ldexp(meanOf(e, sumLabelSquares)/squareGrid, exponent)
+}
+
 // Score computes the regression metrics (see Figures) from the given outputs and labels.
 func (n regressionTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(n, outputs, y)

@@ -459,7 +459,7 @@ func (h *history) abandon(r *RoundAbandoned) error {
 	if err != nil {
 		return err
 	}
-	a.phase, j.unmasked = phaseOver, j.unmasked && !j.usesRowsOnce()
+	a.phase, j.unmasked = phaseOver, j.unmasked && !j.usesRowsOnce() && !j.sumsDifferences()
 	return nil
 }
 

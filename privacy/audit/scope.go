@@ -36,6 +36,9 @@ type Scope struct {
 	// Backtest is true if the job first trains without each node's newest rows, and evaluates that
 	// model on them. The backtest has as many rounds as the training that follows it.
 	Backtest bool
+	// Differences is true if a masked job decides by the differences between models, which nodes add to
+	// sums over any group. Sums with and without a node reveal its differences.
+	Differences bool
 }
 
 // Encoder identifies the pretrained model that converts the text in a column into vectors.
@@ -70,7 +73,8 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("the optional scope is empty; the field must be non-empty or omitted")
 	}
-	lists := len(s.Encoders)+len(s.Shareable) > 0 || s.Devices || s.Backtest
+	flags := s.Devices || s.Backtest || s.Differences
+	lists := len(s.Encoders)+len(s.Shareable) > 0 || flags
 	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || lists) {
 		return
 	}
@@ -101,29 +105,36 @@ func (s *Scope) visit(v visitor) {
 		v.str(&e.Name)
 		v.str(&e.Digest)
 	})
-	if !v.more(len(s.Shareable) > 0 || s.Devices || s.Backtest) {
+	if !v.more(len(s.Shareable) > 0 || flags) {
 		if len(s.Encoders) == 0 {
 			v.fail("the optional list of encoders is empty; the field must be non-empty or omitted")
 		}
 		return
 	}
 	list(v, &s.Shareable, v.str)
-	if !v.more(s.Devices || s.Backtest) {
+	if !v.more(flags) {
 		if len(s.Shareable) == 0 {
 			v.fail("the optional list of shareable columns is empty; the field must be non-empty or omitted")
 		}
 		return
 	}
 	v.bool(&s.Devices)
-	if !v.more(s.Backtest) {
+	if !v.more(s.Backtest || s.Differences) {
 		if !s.Devices {
 			v.fail("the optional flag for devices is false; the field must be true or omitted")
 		}
 		return
 	}
 	v.bool(&s.Backtest)
-	if !s.Backtest {
-		v.fail("the optional flag for a backtest is false; the field must be true or omitted")
+	if !v.more(s.Differences) {
+		if !s.Backtest {
+			v.fail("the optional flag for a backtest is false; the field must be true or omitted")
+		}
+		return
+	}
+	v.bool(&s.Differences)
+	if !s.Differences {
+		v.fail("the optional flag for differences is false; the field must be true or omitted")
 	}
 }
 

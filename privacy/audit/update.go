@@ -122,7 +122,8 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 	nodes := reflect.DeepEqual(asRecorded(was.Where), asRecorded(now.Where)) &&
 		(was.Goal == 0 || now.Goal > 0 && now.Goal <= was.Goal)
 	often := now.EveryMS >= was.EveryMS && now.EveryRounds <= was.EveryRounds
-	sums := r.Masks == Masks{} || next.FixedGroups == r.FixedGroups && next.Repeats == r.Repeats
+	sums := r.Masks == Masks{} || next.FixedGroups == r.FixedGroups && next.Repeats == r.Repeats &&
+		(was.Differences || !now.Differences)
 	return !was.IsZero() && reads && shares && nodes && often && sums && next.Purpose == r.Purpose &&
 		now.Trainer == was.Trainer && (r.MayRenew() || !next.MayRenew())
 }

@@ -39,7 +39,7 @@ func (a *assessor) checkMembership() *choirv1.RegroupPlan {
 		cause := memberships{name: m}
 		add(&choirv1.RegroupJob{Name: name, Joins: m.Joins, Leaves: m.Leaves, Reason: cause.String(),
 			CancelsApproval: j.Approved != "", OnlyOffline: m.OnlyOffline()}, m.Obstacle())
-		if j.State != state.JobRunning || j.Stopping {
+		if j.State != state.JobRunning || j.Stopping || !a.dependsOnSets(j, m) {
 			continue
 		}
 		causes = append(slices.DeleteFunc(causes, func(other memberships) bool {
@@ -120,6 +120,14 @@ func (a *assessor) addMembership(cause memberships) {
 			". Before that, new nodes need their rows, and owners who pin peers must pin them")
 	}
 	a.add(c, fix, cause.nodes()...).ofSets = true
+}
+
+// dependsOnSets reports whether changes in a job's fixed sets need a person. A masked network trains and
+// releases without complete sets, but needs one to get metrics and to detect drift.
+func (a *assessor) dependsOnSets(j *state.Job, m rounds.Membership) bool {
+	lost := func(node string) bool { return slices.Contains(m.Leaves, node) || slices.Contains(m.Replaced, node) }
+	intact := func(set []string) bool { return !slices.ContainsFunc(set, lost) }
+	return !j.Declared().Differences || a.lacksSets(j) || !slices.ContainsFunc(j.Fixed, intact)
 }
 
 // lacksSets reports whether a job's fixed sets stall it, which checkMembership reports.

@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/fedavg"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/reasons"
@@ -176,6 +177,8 @@ type roundUpdates struct {
 	underflowPPM uint32
 	// `sets` lists the fixed sets of nodes whose evaluations are included in the round's sum.
 	sets []*choirv1.SetEvaluation
+	// statistics holds the column statistics of a training round's model.
+	statistics *schemas.Statistics
 }
 
 // merge adds up the committed batches of updates, once a round accepts no more updates. `own` holds

@@ -14,7 +14,7 @@ import (
 // fixed sets are complete to evaluate a model, so the run could release nothing. It returns nil in
 // all other cases. The job stays idle, and starts the run when the nodes return.
 func (rs *Rounds) WhyAwaitsSets(ctx context.Context, s *state.State, j *state.Job) *reasons.Reason {
-	if j.Shown() != state.JobResting || len(j.Fixed) == 0 {
+	if j.Shown() != state.JobResting || len(j.RequiredSets()) == 0 {
 		return nil
 	}
 	now := rs.Config.Now().UnixMilli()
@@ -36,7 +36,7 @@ func (rs *Rounds) WhyAwaitsSets(ctx context.Context, s *state.State, j *state.Jo
 // awaitsEvaluations reports whether a run must pause because too few fixed sets are complete.
 // It could then neither stop early nor release its model. `available` must be sorted.
 func awaitsEvaluations(s *state.State, j *state.Job, available []string) bool {
-	if len(j.Fixed) == 0 || !j.Declared().NodesEvaluate {
+	if len(j.RequiredSets()) == 0 || !j.Declared().NodesEvaluate {
 		return false
 	}
 	spec := j.MustSpec()
@@ -70,7 +70,7 @@ func lacksSets(s *state.State, j *state.Job, available []string) bool {
 // nodes could not be released, and otherwise nil. `available` must be sorted.
 func missingForRelease(s *state.State, j *state.Job, available []string) []string {
 	spec := j.MustSpec()
-	if len(j.Fixed) == 0 || !j.Declared().NodesEvaluate || !jobspec.Publishes(spec) {
+	if len(j.RequiredSets()) == 0 || !j.Declared().NodesEvaluate || !jobspec.Publishes(spec) {
 		return nil
 	}
 	there, whole := setOf(available), countEvaluators(s, j, available)
@@ -115,7 +115,7 @@ const maxFutileRounds = 3
 // another round can show that the nodes evaluate again, so the job waits for its retry.
 func (rs *Rounds) checkFutile(j *state.Job, spec *choirv1.JobSpec) (err error) {
 	if spec.EveryMs == 0 || spec.Patience == 0 || j.Served.IsZero() || j.Active() != nil ||
-		len(j.Fixed) == 0 || !j.Declared().NodesEvaluate {
+		len(j.RequiredSets()) == 0 || !j.Declared().NodesEvaluate {
 		return nil
 	}
 	rs.reports.edit(j.Name, func(r *stepReport) {

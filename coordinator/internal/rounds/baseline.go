@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -73,4 +74,19 @@ func (rs *Rounds) baseline(
 	statistics, err := rs.StoreBlob(ctx, m.Statistics.Encode())
 	b.Statistics = statistics[:]
 	return b, err
+}
+
+// discardWeights replaces the starting model in b, which may be nil, with an untrained model that has the
+// same statistics.
+func (rs *Rounds) discardWeights(ctx context.Context, p *ParsedJob, b *choirv1.Baseline) error {
+	if len(b.GetStart()) == 0 {
+		return nil
+	}
+	m, err := rs.LoadModel(ctx, state.Digest(b.Start))
+	if err != nil {
+		return err
+	}
+	start, err := rs.storeModel(ctx, p.firstModel(m.Statistics, nil))
+	b.Start = start[:]
+	return err
 }

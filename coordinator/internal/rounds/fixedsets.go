@@ -83,7 +83,7 @@ func (m maskedAggregation) evaluates(
 		}
 	}
 	want := max(int(m.spec.MinimumCohort), int(r.Goal)/2)
-	return !r.Masks.Apart() || inSets >= want || validating < want
+	return !r.Masks.Apart() || m.declared.Differences || inSets >= want || validating < want
 }
 
 // setsOf returns the fixed sets within each group of a masked round. Call it only after the round

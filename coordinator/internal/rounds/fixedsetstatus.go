@@ -92,6 +92,9 @@ func fixForMissing(s *state.State, j *state.Job, missing []string) advice.Text {
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (notes []advice.Text) {
+	if j.Declared().Differences { // such nodes train and vote
+		return nil
+	}
 	newcomers, moved, exposed := withoutSet(s, j, all, leftOut)
 	add := func(nodes []string, fix ...any) {
 		if len(nodes) > 0 {

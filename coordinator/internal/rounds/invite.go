@@ -64,7 +64,7 @@ func (rs *Rounds) selection(
 	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey, all presence.Statuses,
 	waited time.Duration,
 ) selection {
-	out := selection{need: max(int(job.MinimumCohort), awaitedParties(j))}
+	out := selection{need: max(fewestNodes(j, job), awaitedParties(j))}
 	barred := barredSuccessors(s, j)
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
 		func(n string) bool { return barred[n] })

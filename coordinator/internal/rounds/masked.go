@@ -431,7 +431,7 @@ func firstNames(nodes []string) string {
 // node's update.
 func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
-	if j := s.Jobs[m.job]; j == nil || j.Past == 0 || m.declared.UsesRowsOnce(m.initial.Kind) {
+	if j := s.Jobs[m.job]; j == nil || j.Past == 0 || m.declared.MayUnmaskAgain(m.initial.Kind) {
 		return nil
 	}
 	used := m.presence.Unmasked(ctx, s, attempt.Of(m.key()))

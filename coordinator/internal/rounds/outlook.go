@@ -158,7 +158,7 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 	_, _, more := j.Next(spec)
 	available, missing, seen := availableNodes(s, j, all)
 	o.Missing, o.Parties, o.Joined = missing, awaitedParties(j), len(available)
-	minCohort := int(spec.MinimumCohort)
+	minCohort := fewestNodes(j, spec)
 	switch {
 	case more && spec.Goal == 0:
 		o.Available, o.Needed = len(available), max(minCohort, requiredPresent(spec, seen))

@@ -67,6 +67,9 @@ func (rs *Rounds) plan(
 			}
 			nodes = rs.selection(s, j, job, key, all, waited)
 			rs.logExcluded(s, name, nodes.excluded)
+			if err := checkStatisticsWait(s, j, nodes.free, waited); err != nil {
+				return nil, err
+			}
 			early := rs.preparations.shouldWait(name, nodes, rs.Config.Now()) &&
 				(job.Goal == 0 || len(nodes.free) < int(job.Goal))
 			if ready = nodes.enough(job, waited) && !early && !s.AwaitsSets(j, nodes.free); ready {

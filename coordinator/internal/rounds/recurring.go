@@ -26,9 +26,9 @@ const scheduleCheckInterval = time.Second
 // for one. If there is nothing to start, it waits for at most scheduleCheckInterval.
 func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) error {
 	s, now := rs.Replica.State(), rs.Config.Now().UnixMilli()
-	plan, ok := rs.trialOf(s, j, now)
+	plan, ok := rs.possibleTrial(ctx, s, j, now)
 	if now >= j.Wakes {
-		plan = rs.scheduledPlan(s, j, now)
+		plan = rs.scheduledPlan(ctx, s, j, now)
 	} else if !ok {
 		return rs.Replica.WaitForChange(ctx, scheduleCheckInterval)
 	}
@@ -52,6 +52,11 @@ func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) e
 	}
 	if again.Baseline, err = rs.baseline(ctx, p, j.Updated != nil); err != nil {
 		return err
+	}
+	if plan.NewWeights {
+		if err := rs.discardWeights(ctx, p, again.Baseline); err != nil {
+			return err
+		}
 	}
 	return rs.ProposeAsLeader(ctx, cmd)
 }
@@ -88,9 +93,7 @@ func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job
 
 // trialOf reports whether an idle job should run a trial before its next scheduled run, and returns
 // the trial's plan.
-func (rs *Rounds) trialOf(
-	s *state.State, j *state.Job, now int64,
-) (review.Plan, bool) {
+func (rs *Rounds) trialOf(s *state.State, j *state.Job, now int64) (review.Plan, bool) {
 	if !j.Runs.MayTry || j.Shown() != state.JobResting || now >= j.Wakes {
 		return review.Plan{}, false
 	}
@@ -98,10 +101,20 @@ func (rs *Rounds) trialOf(
 	return plan, ok && rs.mayPlan(s, j)
 }
 
+// possibleTrial is like trialOf, but also considers which nodes are online.
+func (rs *Rounds) possibleTrial(
+	ctx context.Context, s *state.State, j *state.Job, now int64,
+) (review.Plan, bool) {
+	if _, ok := rs.trialOf(s, j, now); !ok {
+		return review.Plan{}, false
+	}
+	return review.Next(rs.pastOf(ctx, s, j), now, false)
+}
+
 // scheduledPlan returns the plan for a recurring job's regular run, such as which range of rows to
 // train on. It returns the zero Plan if the job may not use plans.
 func (rs *Rounds) scheduledPlan(
-	s *state.State, j *state.Job, now int64,
+	ctx context.Context, s *state.State, j *state.Job, now int64,
 ) review.Plan {
 	if !rs.mayPlan(s, j) {
 		return review.Plan{}
@@ -109,11 +122,18 @@ func (rs *Rounds) scheduledPlan(
 	if s.StartsOver(j) {
 		return review.Plan{FromScratch: true, Why: "the last run's model could not be evaluated"}
 	}
-	plan, _ := review.Next(s.PastOf(j), now, true)
+	plan, _ := review.Next(rs.pastOf(ctx, s, j), now, true)
 	// This is a regular run, not a trial. Never leave plan.Why empty. The plan could then equal the
 	// zero value, which means "no plan".
 	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due)
 	return plan
+}
+
+// pastOf adds to State.PastOf what only the leader knows.
+func (rs *Rounds) pastOf(ctx context.Context, s *state.State, j *state.Job) review.Past {
+	past := s.PastOf(j)
+	past.KeepsStatistics = rs.keepsStatistics(ctx, s, j)
+	return past
 }
 
 // mayPlan reports whether a job's next run may follow a plan, such as training only on recent rows.
@@ -149,7 +169,7 @@ func (rs *Rounds) DescribeRun(
 	if j.Plan.Trial && j.Wakes > 0 && j.Ending.Outcome != state.RunReleased {
 		out.Notes = append(out.Notes, review.TrialLost)
 	}
-	if plan, ok := rs.trialOf(s, j, rs.Config.Now().UnixMilli()); ok {
+	if plan, ok := rs.possibleTrial(ctx, s, j, rs.Config.Now().UnixMilli()); ok {
 		out.State = state.JobRunning
 		out.Reason, out.Cause = reasonpb.Encode(reasons.Plain("a trial is starting: " + plan.Why))
 	} else {

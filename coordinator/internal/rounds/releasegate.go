@@ -29,15 +29,15 @@ func nodeScores(j *state.Job, p *ParsedJob, recent review.Window) scores {
 	r := j.Closed(spec.Rounds + 1)
 	winner, reviewed := j.WinnerReview(spec)
 	all := scores{}
-	for i, e := range r.Evaluation {
+	for i, e := range j.Deciding(r) {
 		sums := model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
 			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
 		score := releasegate.Served{Score: releasegate.Score{Evaluation: sums,
-			Values: e.Figures(p.Task), Baseline: e.Baseline}}
+			Values: e.Figures(p.Task), Baseline: e.Baseline, IsEstimate: e.IsEstimate()}}
 		if reviewed && r.AgainstServed && i == len(r.Evaluation)-1 {
 			score.Gain = winner.Gain
 		}
-		if k := slices.Index(r.Reviewed, uint32(i)); reviewed && k >= 0 {
+		if k := slices.Index(r.Reviewed, uint32(i)); j.Review != nil && k >= 0 {
 			score.Recent = j.Review.Models[k].Within(recent)
 		}
 		all[r.Candidates[i]] = score

@@ -105,6 +105,7 @@ func (rs *Rounds) storeNextModel(
 	if err != nil {
 		return m, err
 	}
+	all.statistics = global.Statistics
 	kept, err := rs.strategyState(ctx, p, r.Strategy)
 	if err != nil {
 		return m, err

@@ -108,6 +108,9 @@ func (rs *Rounds) close(
 	}
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: all.digest[:], Term: r.Term, Review: review,
 		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.underflowPPM}
+	if cmd.Estimates, err = rs.estimates(ctx, j, r, all); err != nil {
+		return err
+	}
 	if !all.subtotal.IsZero() {
 		cmd.Subtotal, cmd.SubtotalRows = all.subtotal[:], validationRowsIn(sum)
 		minCohort = math.MaxInt64 // publish no metrics yet

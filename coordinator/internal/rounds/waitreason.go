@@ -216,7 +216,8 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		return whyAwaitsDevices(s, j, all)
 	}
 	a := countAvailability(s, j.Name, spec, kind, all)
-	want, minCohort := int(spec.Goal), int(spec.MinimumCohort)
+	want := int(spec.Goal)
+	minCohort := fewestNodes(j, spec)
 	if want == 0 {
 		want = requiredPresent(spec, a.seen)
 	}

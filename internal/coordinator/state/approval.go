@@ -67,7 +67,7 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
 		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds, Renews: c.Renews,
 		Encoders: encoderTerms(spec), Shareable: reads.Shareable, Devices: d.Devices,
-		Backtest: c.Backtests}
+		Backtest: c.Backtests, Differences: d.Differences}
 	if d.Query {
 		s.Model, s.Question = "", reads.Question
 	}

@@ -54,6 +54,8 @@ type Round struct {
 	Sum        Digest
 	Next       Digest // blob of the model that the round produced
 	Evaluation []Evaluation
+	// Estimates has an element for each of Evaluation, or none; see Job.Deciding.
+	Estimates []Estimate `json:",omitempty"`
 	// Epochs identifies the encryption keys for this round's updates. It maps each coordinator's
 	// name to the number of its epoch key. It is cleared when the round ends.
 	Epochs map[string]uint64 `json:",omitempty"`

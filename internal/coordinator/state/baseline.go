@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
@@ -134,9 +135,10 @@ func holdReason(r Release, code reasons.Code, more ...any) *reasons.Reason {
 }
 
 // startFromServed makes a recurring job's next run start from the release that nodes currently
-// serve. The caller must first check with whyHeld that the job is not on hold.
+// serve. With plan.NewWeights, b.Start has only that release's statistics. The caller must first check
+// with whyHeld that the job is not on hold.
 func (t *transition) startFromServed(
-	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline,
+	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline, plan review.Plan,
 ) (err error) {
 	r, ok := t.Baseline(spec)
 	if !ok || r.Version == j.Replaces {
@@ -150,7 +152,7 @@ func (t *transition) startFromServed(
 	}
 	// If this job made the served release, and the release need not be converted to new settings,
 	// there is nothing to do. The `retrain` method has already chosen the starting model.
-	if r.Job == j.Name && !j.carriesOver(r, b) {
+	if r.Job == j.Name && !j.carriesOver(r, b) && !plan.NewWeights {
 		return nil
 	}
 	if j.From, err = optionalDigest("start", b.Start); err != nil {

@@ -33,7 +33,8 @@ type Best struct {
 	// is nil for jobs without fixed sets.
 	Sets map[string]stopping.SetLoss `json:",omitempty"`
 
-	// Pool is set only for device jobs. It evaluates the pool of rounds that ended with this model.
+	// Pool evaluates the pool of rounds that ended with this model, in a device job. In a job that decides
+	// by differences, it takes the place of Evaluation.
 	Pool stopping.Point `json:",omitzero"`
 }
 
@@ -64,7 +65,7 @@ func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
 		// Each round evaluates the previous round's model, so the first round adds no point to the
 		// curve. A masked round also adds no point if too few fixed sets sent an evaluation.
 		if made > 0 && (r.Masks == nil || !r.Masks.Blind) {
-			points = append(points, r.Evaluation[0].point(labelTask, made))
+			points = append(points, j.Deciding(r)[0].point(labelTask, made))
 		}
 		made = r.Number
 	}
@@ -118,13 +119,17 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	}
 	// The evaluation is empty because too few nodes contributed to it, so there is nothing to
 	// compare.
-	if r.Evaluation[0].Examples == 0 {
+	e := j.Deciding(r)[0]
+	if e.Examples == 0 {
 		return
 	}
-	e, labelTask := r.Evaluation[0], j.task()
+	labelTask := j.task()
 	latest, best := e.point(labelTask, j.Trained), j.Best.Evaluation.point(labelTask, j.Best.Round)
 	best.Rarest = j.Best.Rarest
 	latest.Sets, best.Sets = lossesOf(r, sets), j.Best.Sets
+	if e.estimate {
+		best = j.Best.Pool
+	}
 	rule := r.stopRule(j, spec)
 	if rule.Pooled {
 		run := slices.DeleteFunc(j.curve(labelTask),
@@ -141,6 +146,10 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	}
 	if !better {
 		j.Best.Worse++
+		return
+	}
+	if e.estimate {
+		j.Best = Best{Round: j.Trained, Model: r.Model, Since: j.Best.Since, Pool: latest}
 		return
 	}
 	e.dropHistograms()
@@ -181,7 +190,7 @@ func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	curve, rule := j.curve(labelTask), j.stopRule(spec)
 	if j.Began > 0 && !j.Plan.FromScratch && !j.Served.IsZero() && len(curve) >= int(spec.Patience) &&
 		len(curve) > 0 && !rule.Pooled {
-		served := j.trainingRounds()[0].Evaluation[0].point(labelTask, j.Began)
+		served := j.Deciding(j.trainingRounds()[0])[0].point(labelTask, j.Began)
 		curve = append(slices.Repeat([]stopping.Point{served}, int(spec.Patience)), curve...)
 	}
 	return rule.Ends(labelTask, curve, j.Best.Worse)
@@ -207,7 +216,7 @@ func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 const actionEarlyStop = "early"
 
 // Contender is a model that a job may release. It holds the model's variants and their results in
-// the job's evaluation round.
+// the job's evaluation round; see Job.Deciding.
 type Contender struct {
 	Round       uint64 // training round that produced the model
 	Variants    []Digest
@@ -226,7 +235,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	if r == nil {
 		return Contender{}, Evaluation{}, false
 	}
-	ids, evaluations := r.Candidates, r.Evaluation
+	ids, evaluations := r.Candidates, j.Deciding(r)
 	if last := len(ids) - 1; r.HasRival || last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {

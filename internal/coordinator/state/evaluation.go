@@ -44,6 +44,8 @@ type Evaluation struct {
 	// Baseline holds the metrics of a model that ignores its inputs, on the same rows. Apply
 	// decides nothing with it.
 	Baseline baseline.Metrics `json:",omitzero"`
+
+	estimate bool // see IsEstimate; such an evaluation is never stored
 }
 
 // counts converts e to a model.Evaluation, from which package task computes metrics.

@@ -85,13 +85,14 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 			}
 		}
 	}
-	sets, patience := j.setsByNode(), absenceTimeout(spec)
+	needsSet := j.needsSet()
+	patience := absenceTimeout(spec)
 	gone := func(since int64) bool { return since > 0 && now-since >= patience }
 	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
 		if s.Nodes[name].Revoked {
 			left++
 		}
-		if s.Nodes[name].Revoked || gone(b.Nodes[name]) && sets[name] == nil {
+		if s.Nodes[name].Revoked || gone(b.Nodes[name]) && !needsSet(name) {
 			delete(b.Nodes, name)
 		}
 	}
@@ -208,7 +209,7 @@ func (j *Job) inWholeSets(names []string) map[string]bool {
 	for _, name := range names {
 		nodes[name] = true
 	}
-	for _, set := range j.Fixed {
+	for _, set := range j.RequiredSets() {
 		if slices.ContainsFunc(set, func(name string) bool { return !nodes[name] }) {
 			for _, name := range set {
 				delete(nodes, name)
@@ -318,8 +319,9 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 	there := slices.DeleteFunc(s.Eligible(spec), func(name string) bool { return !present(name) })
 	q := s.quorum(b, spec, j.inWholeSets(there))
 	unnoted := slices.ContainsFunc(q.missing, func(name string) bool { return b.Nodes[name] == 0 })
-	sets, waited := j.setsByNode(), now.UnixMilli()-j.Ending.Time
-	mayGo := slices.ContainsFunc(q.missing, func(name string) bool { return sets[name] == nil })
+	needsSet := j.needsSet()
+	waited := now.UnixMilli() - j.Ending.Time
+	mayGo := slices.ContainsFunc(q.missing, func(name string) bool { return !needsSet(name) })
 	if q.reached() || unnoted && waited >= int64(spec.EveryMs) || mayGo &&
 		waited >= maxAbsenceStep(spec) {
 		return nil
@@ -346,7 +348,7 @@ func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) *reasons.Reason {
 	case len(q.missing) == 0:
 		return reasons.Plain(
 			"the others have no validation rows: import some, or they stop counting after " + patience)
-	case j.fixedSetOf(q.missing) != nil:
+	case slices.ContainsFunc(q.missing, j.needsSet()):
 		return reasons.New(reasons.FixWholeSets, names, j.Name)
 	}
 	return reasons.New(reasons.FixAwaitNodes, names, patience)

@@ -31,7 +31,7 @@ func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 	if !d.Masks.On {
 		return nil
 	}
-	repeats := d.Repeats(c.Kind, c.Key.Round) && !d.UsesRowsOnce(c.Kind)
+	repeats := d.Repeats(c.Kind, c.Key.Round) && !d.MayUnmaskAgain(c.Kind)
 	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: repeats, Time: c.TimeMs, Grouping: j.Grouping,
 		Whole: j.Grouping > 0 && d.WholeGroups(c.Kind, c.Key.Round)}
 }

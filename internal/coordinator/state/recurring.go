@@ -116,6 +116,7 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 		(j.Began > 0 || plan != review.Plan{}) {
 		plan.FromScratch = true
 	}
+	plan.NewWeights = plan.NewWeights && !plan.FromScratch
 	began := t.numberRun(j, spec, plan)
 	if err := t.checkExtended(j, spec, spec.EveryRounds); err != nil {
 		return err
@@ -129,7 +130,7 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	j.restartCurve(spec)
 	t.record(&audit.JobControlled{Job: j.Name, Action: action, Rounds: spec.EveryRounds,
 		Spec: sha256.Sum256(j.Spec)})
-	if err := t.startFromServed(j, spec, c.Baseline); err != nil {
+	if err := t.startFromServed(j, spec, c.Baseline, plan); err != nil {
 		return err
 	}
 	t.beginRun(j, spec, plan, began)

@@ -83,6 +83,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if err != nil {
 		return err
 	}
+	shown := j.shownEvaluations(spec, c.Variants, measured)
 	// Record the date only if the job's approval can expire. Older versions of choir recorded no
 	// date here, and their logs must replay unchanged.
 	if j.Limits.Until != 0 {
@@ -99,7 +100,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		// A trial that loses is discarded, because nobody asked for its model.
 		keeps := outcome == RunLost && hold != nil && !j.Plan.Trial
 		if outcome != RunReleased && !keeps {
-			t.rejected = &rejectedModel{label, j.Declared().Synthetic, measured[0].compact(label)}
+			t.rejected = &rejectedModel{label, j.Declared().Synthetic, shown[0].compact(label)}
 			t.finishRun(j, spec, c.TimeMs, outcome, why)
 			return nil
 		}
@@ -112,6 +113,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic, Label: label,
 		Train: j.Plan.Train, Validation: j.Plan.Validation, Personalise: spec.Personalise,
 		Encoders: EncoderBlobs(spec), Backtest: j.Backtest, ForDevices: j.Declared().Devices}
+	rel.Unmeasured = measured[0].estimate && shown[0].Examples == 0
 	if t.tracksRunOutcomes() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs
 	}
@@ -120,7 +122,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if err != nil {
 			return err
 		}
-		w.Evaluation = w.Evaluation.compact(label)
+		w.Evaluation = shown[i].compact(label)
 		rel.Variants = append(rel.Variants, w)
 	}
 	if o := t.RecallOf(rel.Blobs()...); o != nil {
@@ -263,11 +265,11 @@ func (t *transition) applyGate(
 	if err != nil {
 		return Variant{}, err
 	}
-	w := Variant{Name: v.Name, Blob: blob, Bytes: v.Bytes, Published: true, Evaluation: own}
-	labelTask, reference, variant := j.task(), float.counts(), own.counts()
-	if labelTask.Within(&reference, &variant, ppm) {
+	w := Variant{Name: v.Name, Blob: blob, Bytes: v.Bytes, Published: true}
+	labelTask := j.task()
+	if within(labelTask, float, own, ppm) {
 		if spec.GateAnswers {
-			w.Reason = gate.Violation(labelTask, v.Name, &reference, &variant, own.Distance, ppm)
+			w.Reason = violation(labelTask, v.Name, float, own, ppm)
 			w.Published = w.Reason == ""
 		}
 		return w, nil
@@ -281,10 +283,23 @@ func (t *transition) applyGate(
 	case first == task.Unknown:
 		w.Reason = fmt.Sprintf("evaluated on examples of one class: no %s to hold against the gate",
 			labelTask.Figures()[0].Title)
+	case own.estimate:
+		w.Reason = fmt.Sprintf("within nodes, its %s is %s than that of float32; the gate is %s",
+			labelTask.Figures()[0].Title, gap(labelTask, own, float), decimal(ppm))
 	default:
 		w.Reason = t.gateReason(labelTask.Figures()[0].Title, first, before, ppm)
 	}
 	return w, nil
+}
+
+// violation is gate.Violation for evaluations, which may be estimates.
+func violation(labelTask task.Task, name string, float, own Evaluation, ppm int64) string {
+	why := gate.Violation(labelTask, name, new(float.counts()), new(own.counts()), own.Distance, ppm)
+	agrees := gate.Violation(labelTask, name, &model.Evaluation{}, &model.Evaluation{}, own.Distance, ppm) == ""
+	if why != "" && agrees && own.estimate {
+		return "within nodes, its cross entropy exceeds that of float32 by more than the gate allows"
+	}
+	return why
 }
 
 // gateReason explains why a variant failed its quality gate. The result is stored in the state and

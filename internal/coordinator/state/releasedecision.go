@@ -58,6 +58,9 @@ func notReleased(why *reasons.Reason) *reasons.Reason {
 // compareMetrics returns the message that a new model is not better than the served one. The
 // message shows the primary metric of both models.
 func compareMetrics(labelTask task.Task, served, own Evaluation) *reasons.Reason {
+	if own.estimate && served.primaryMetric(labelTask) != task.Unknown {
+		return reasons.New(reasons.DiffersFromServed, labelTask.Figures()[0].Title, gap(labelTask, own, served))
+	}
 	return reasons.New(reasons.NotBetter, labelTask.Figures()[0].Title,
 		decimal(served.primaryMetric(labelTask)),
 		decimal(own.primaryMetric(labelTask)))
@@ -105,6 +108,8 @@ func (j *Job) whyNotByReview(
 		return reasons.New(reasons.WorseForRows, m.WorseNodes, m.Nodes, m.Gain.Count, metricsText)
 	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*rows:
 		return byFigures
+	case !m.Gain.Exceeds(margin) && own.estimate:
+		return reasons.New(reasons.GainTooSmall, metricsText, describeMissedMargin(margin))
 	case !m.Gain.Exceeds(margin):
 		return reasons.New(reasons.LossNotLower, metricsText, m.Gain.Count,
 			describeMissedMargin(margin))
@@ -121,9 +126,8 @@ func (j *Job) whyNotByReview(
 // already compared the two models' errors row by row. Second, models with different column
 // statistics measure errors in different units, so their totals cannot be compared.
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
-	before, after := served.counts(), own.counts()
 	return !labelTask.Figures()[0].Lower &&
-		!labelTask.Within(&before, &after, noiseTolerance(own.effectiveSampleSize()))
+		!within(labelTask, served, own, noiseTolerance(own.effectiveSampleSize()))
 }
 
 // effectiveSampleSize returns the number of examples that determines the precision of the primary

@@ -39,6 +39,10 @@ func (j *Job) Notes() []advice.Text {
 	labelTask := j.task()
 	curve := j.curve(labelTask)
 	trend, evidence := stopping.TrendOf(labelTask, j.stopRule(spec).Pools(curve))
+	if j.Declared().Differences { // the curve's levels are rough
+		evidence = map[stopping.Trend]string{stopping.Improving: "the validation loss was still falling",
+			stopping.Diverging: "the validation loss has risen far above its lowest value"}[trend]
+	}
 	if r := j.Closed(j.Trained); len(curve) == 0 && r != nil && r.Masks != nil && r.Masks.Blind {
 		trend = stopping.Unmeasured
 	}

@@ -92,8 +92,12 @@ func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool
 // proposed for release ([Job.Winner]). It returns false if there was no such comparison. The
 // result's Nodes field is 0 if there was no served model to compare with.
 func (j *Job) WinnerReview(spec *choirv1.JobSpec) (review.Model, bool) {
+	if w, _, ok := j.Winner(spec); ok && w.Evaluations[0].estimate {
+		r := j.Closed(spec.Rounds + 1)
+		return r.Estimates[slices.Index(r.Candidates, w.Variants[0])].Comparison, true
+	}
 	at, _, ok := j.WinnerPlace(spec)
-	if !ok {
+	if !ok || j.Declared().Differences {
 		return review.Model{}, false
 	}
 	return j.Review.Models[at], true

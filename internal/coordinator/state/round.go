@@ -128,6 +128,9 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if r.Evaluation, err = t.evaluations(j, spec, r, c.Evaluations); err != nil {
 		return err
 	}
+	if r.Estimates, err = j.readEstimates(r, c.Estimates); err != nil {
+		return err
+	}
 	if err := j.closeReview(spec, r, c); err != nil {
 		return err
 	}
@@ -277,7 +280,7 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Phase != PhaseCharged {
 		t.editNodes(r.Cohort, func(n *Node) { n.Reserved-- })
 	}
-	used := c.Skip || r.Masks != nil && r.Phase == PhaseCharged && !j.Declared().UsesRowsOnce(r.Kind)
+	used := c.Skip || r.Masks != nil && r.Phase == PhaseCharged && !j.Declared().MayUnmaskAgain(r.Kind)
 	r.Phase, r.Reason, r.Ended = PhaseAbandoned, c.Reason, t.index
 	t.record(&audit.RoundAbandoned{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Reason: c.Reason})
 	if used {

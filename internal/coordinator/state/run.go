@@ -62,7 +62,7 @@ func (s *State) PastOf(j *Job) review.Past {
 	return review.Past{Memory: j.Runs.Memory, Plan: j.Plan, Train: served.Train,
 		ByPeriod: schema.SplitBy != "",
 		Restarts: spec.MinGainPpm > 0 && !s.keepsWeights(j, spec),
-		Grows:    !j.Declared().Family.Has(capability.Gradients)}
+		Grows:    !j.Declared().Family.Has(capability.Gradients), KeepsWeights: s.keepsWeights(j, spec)}
 }
 
 // StartsOver reports whether a job's next run should train from scratch because nodes serve no
@@ -94,6 +94,8 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 		err = fmt.Errorf("%w: the plan's margin (%d tenths of a standard error) or reason (%d bytes) "+
 			"is too large; the limits are %d and %d",
 			ErrFormat, p.Margin, len(p.Why), maxMargin, maxReasonBytes)
+	case p.NewWeights && (p.FromScratch || !j.Declared().Differences):
+		err = fmt.Errorf("%w: only a masked network starts from new weights without new statistics", ErrFormat)
 	case p.FromScratch && !j.MayRenew():
 		err = fmt.Errorf("%w: the job's terms do not allow collecting new statistics", ErrState)
 	default:

@@ -174,6 +174,9 @@ func (s *State) checkRound(r *Round) error {
 			return fmt.Errorf("the round has an update from node %s, which is not in its cohort", name)
 		}
 	}
+	if n := len(r.Estimates); n > 0 && n != len(r.Evaluation) {
+		return fmt.Errorf("the round has %d estimates for %d evaluations", n, len(r.Evaluation))
+	}
 	if want := r.evaluatedModels(); r.Phase == PhaseClosed && len(r.Evaluation) != want {
 		return fmt.Errorf("the round has %d evaluations; expected %d", len(r.Evaluation), want)
 	}

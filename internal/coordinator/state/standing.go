@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/scorecard"
@@ -17,16 +19,38 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 	if j := s.Jobs[r.Job]; j != nil {
 		schema = j.MustSpec().Schema
 	}
-	out := r.validationStanding(len(schema) > 0)
+	measured := s.lastMeasured(r)
+	out := measured.validationStanding(len(schema) > 0)
+	if measured.Version != r.Version {
+		out.MeasuredRelease = measured.Version
+		out.MeasuredMs = measured.Time
+	}
 	out.Backtest, out.Totals = r.Backtest.Message(), out.Metric != nil && hasTotals(schema)
 	out.First = out.Backtest != nil && s.isFirstWithBacktest(r)
 	return out
+}
+
+// lastMeasured returns r, unless it was released while no fixed set was complete. It then returns the
+// newest earlier release of its job that has metrics, if there is one.
+func (s *State) lastMeasured(r Release) Release {
+	if !r.Unmeasured {
+		return r
+	}
+	for _, old := range slices.Backward(s.Releases[r.Model]) {
+		if old.Version < r.Version && old.Job == r.Job && !old.Unmeasured && old.Withheld() == "" {
+			return old
+		}
+	}
+	return r
 }
 
 // validationStanding is the part of Standing that every evaluated run has, released or not.
 func (r *Release) validationStanding(hasSchema bool) *choirv1.Standing {
 	e, out := r.Variants[0].Evaluation, &choirv1.Standing{}
 	why := baseline.WhyUnknown(r.MadeUp)
+	if r.Unmeasured {
+		why = reasons.New(reasons.NoCompleteSet)
+	}
 	if r.Log() != nil && e.Examples > 0 {
 		out.Metric, out.Baseline, why = scorecard.CompareBaskets(e.Examples, e.Sums)
 		out.Baskets = &choirv1.EvaluationSum{Examples: e.Examples, Sums: e.Sums}

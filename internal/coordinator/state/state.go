@@ -226,6 +226,8 @@ type Release struct {
 
 	// ForDevices is true if a device job made the release. Devices receive no other releases.
 	ForDevices bool `json:",omitempty"`
+	// Unmeasured is true if the variants have no evaluations, because no fixed set was complete.
+	Unmeasured bool `json:",omitempty"`
 	// Personalise is true if each node should adapt this release to its own rows.
 	Personalise bool `json:",omitempty"`
 	// WasPlain is true if the release came from a job that was neither masked nor private. It is

@@ -25,8 +25,8 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	awaitsParties := j.MustSpec().Parties > 0 && j.LastClosed() == nil
 	switch charged := r.Phase == PhaseCharged; {
-	case c.Skip && j.Declared().UsesRowsOnce(r.Kind):
-		return fmt.Errorf("%w: a round that uses each row once is never void", ErrFormat)
+	case c.Skip && j.Declared().MayUnmaskAgain(r.Kind):
+		return fmt.Errorf("%w: a round that may be unmasked again is never void", ErrFormat)
 	case c.Waits && !c.Skip && !c.Wrapped && j.Declared().MasksDevices(): // they may leave at any step
 	case c.Waits && (charged || c.Skip || !awaitsParties && !j.Declared().Devices &&
 		len(j.WholeIn(r.Kind, r.Number))+len(jobspec.Encoders(j.MustSpec())) == 0):

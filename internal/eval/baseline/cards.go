@@ -92,10 +92,15 @@ func (b Metrics) WithCard(s *schemas.Schema, card, counts []int64, rows, minNode
 		labels = append(labels, float64(n))
 	}
 	c.Folds = min(int64(c.folds), b.Groups)
-	size := scorecard.SizeOf(kind, rows, b.Groups, b.RareGroups)
-	rare := scorecard.HasRareClasses(kind, labels)
-	b.Scorecard = scorecardOf(c.Message(kind, rare, size))
-	b.Scorecard.Worse = size.Shortage() == nil && c.WorseBy(scorecard.GateZScore, kind, rare)
+	b = b.Scored(c.Card, kind, rows, scorecard.HasRareClasses(kind, labels))
 	b.Scorecard.OffsetRemoved = c.offsets > 0
+	return b
+}
+
+// Scored adds the verdict of a card that covers the given number of rows.
+func (b Metrics) Scored(c scorecard.Card, kind schemas.Kind, rows int64, rareClasses bool) Metrics {
+	size := scorecard.SizeOf(kind, rows, b.Groups, b.RareGroups)
+	b.Scorecard = scorecardOf(c.Message(kind, rareClasses, size))
+	b.Scorecard.Worse = size.Shortage() == nil && c.WorseBy(scorecard.GateZScore, kind, rareClasses)
 	return b
 }

@@ -127,11 +127,16 @@ func (d Distance) Unexplained() float64 {
 	if d.squaredErrors == 0 {
 		return 0
 	}
-	totalSquares := d.squares
+	return min(d.squaredErrors/max(d.totalSquares(), minVariance*d.rows), 1)
+}
+
+// totalSquares returns the sum of the squared deviations of the full model's predictions from their means.
+func (d Distance) totalSquares() float64 {
+	total := d.squares
 	for _, sum := range d.sums {
-		totalSquares -= sum * sum / d.rows
+		total -= sum * sum / d.rows
 	}
-	return min(d.squaredErrors/max(totalSquares, minVariance*d.rows), 1)
+	return total
 }
 
 // minRows is the minimum number of rows for a meaningful estimate of the predictions' variance.
@@ -145,4 +150,21 @@ func (d Distance) Millionths() uint32 {
 		return 0
 	}
 	return uint32(max(math.Round(d.Unexplained()*million), 1))
+}
+
+// Means returns the mean squared difference between the two models' predictions, and the variance of
+// the full model's. Both are 0 if there are too few rows.
+func (d Distance) Means() (deviation, spread float64) {
+	if d.rows < minRows {
+		return 0, 0
+	}
+	return d.squaredErrors / d.rows, max(d.totalSquares()/d.rows, minVariance)
+}
+
+// DistanceOfMeans is Millionths for the results of Means, averaged over nodes.
+func DistanceOfMeans(deviation, spread float64) uint32 {
+	if spread <= 0 {
+		return 0
+	}
+	return uint32(min(max(math.Round(deviation/spread*million), 1), million))
 }

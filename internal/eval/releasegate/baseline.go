@@ -16,8 +16,12 @@ func belowBaseline(t task.Task, s Score) *reasons.Reason {
 	if !why.Is(reasons.BelowBaseline) {
 		return nil
 	}
-	return worseThan(s.Baseline.Name(t.Figures()[0].Key), own.Title, float64(own.Millionths)/1e6,
-		float64(base.Millionths)/1e6)
+	name := s.Baseline.Name(t.Figures()[0].Key)
+	if s.IsEstimate {
+		return trailsWithinNodes(name, task.Figure{Title: own.Title, Lower: own.Lower}, own.Millionths,
+			base.Millionths)
+	}
+	return worseThan(name, own.Title, float64(own.Millionths)/1e6, float64(base.Millionths)/1e6)
 }
 
 // belowBasketBaseline looks only at all cases together. A recommender that trails on one slice may

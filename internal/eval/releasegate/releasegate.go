@@ -9,11 +9,13 @@
 package releasegate
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/difference"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 	"choir.example/internal/reasons"
@@ -40,6 +42,9 @@ const (
 type Score struct {
 	model.Evaluation
 	Values []int64 // the task's metrics, in millionths
+
+	// IsEstimate is true if only the differences between scores are accurate; see package difference.
+	IsEstimate bool
 
 	// Recent holds the losses on the newest rows, if the served release was trained only on those.
 	Recent eval.Moments
@@ -70,7 +75,10 @@ func Check(t task.Task, own Score, served *Served) *reasons.Reason {
 	if !served.isKnown() || own.Log == nil && served.Examples < own.Examples {
 		return reasons.New(reasons.NotCompared, served.Version, "some nodes could not evaluate it")
 	}
-	if i, worse := trails(t, own, served.Score, served.Gain); worse {
+	if i, worse := trails(t, own, served.Score, served.Gain); worse && own.IsEstimate {
+		return trailsWithinNodes(fmt.Sprint("release ", served.Version), t.Figures()[i], own.Values[i],
+			served.Values[i])
+	} else if worse {
 		is, was := format.MetricPair(own.value(i), served.value(i))
 		return reasons.New(reasons.WorseThanServed, served.Version, t.Figures()[i].Title, is, was,
 			format.Count(own.Examples, own.unit()))
@@ -111,6 +119,10 @@ func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool)
 	}
 	i := lossIndex(t)
 	return i, i > 0 && gap >= 0 && higherLoss && a.value(i) > (1+minLossGap)*b.value(i)
+}
+
+func trailsWithinNodes(rival string, metric task.Figure, own, other int64) *reasons.Reason {
+	return reasons.New(reasons.TrailsWithinNodes, rival, metric.Title, difference.Gap(metric, own, other))
 }
 
 // trailsOnRecentRows reports whether the losses a are clearly higher than b. After concept drift, a model

@@ -61,7 +61,7 @@ func (m *Memory) End(p Plan, r Run) {
 		return
 	}
 	m.ServedRows, m.SinceScratch = r.Review.WindowRows, m.SinceScratch+1
-	if p.FromScratch || m.ScratchRows == 0 {
+	if p.FromScratch || p.NewWeights || m.ScratchRows == 0 {
 		m.ScratchRows, m.SinceScratch = m.ServedRows, 0
 	}
 }

@@ -24,25 +24,30 @@ func Of(m *choirv1.Review) *Review {
 	if m == nil {
 		return nil
 	}
-	moments := func(m *choirv1.Moments) eval.Moments {
-		return eval.Moments{Count: m.GetCount(), Sum: m.GetSum(), Squares: m.GetSquares()}
-	}
 	r := &Review{Nodes: m.Nodes, Exponent: m.Exponent, Rows: slices.Clone(m.Rows),
 		LeftOutRows: m.LeftOutRows, CheckedRows: m.CheckedRows, WindowRows: m.WindowRows,
 		NewRows: m.NewRows}
 	for _, one := range m.Models {
-		model := Model{Gain: moments(one.GetGain()), WorseNodes: one.GetWorseNodes(),
-			WorseRows: one.GetWorseRows(), Nodes: one.GetNodes()}
-		for _, age := range one.GetAges() {
-			model.Ages = append(model.Ages, moments(age))
-		}
-		r.Models = append(r.Models, model)
+		r.Models = append(r.Models, ModelOf(one))
 	}
 	for _, c := range m.Columns {
 		r.Columns = append(r.Columns,
 			Column{c.GetName(), c.GetLeftOutRows(), c.GetLeftOutValues(), c.GetBeyond()})
 	}
 	return r
+}
+
+// ModelOf converts a message, which may be nil.
+func ModelOf(m *choirv1.ModelReview) Model {
+	moments := func(m *choirv1.Moments) eval.Moments {
+		return eval.Moments{Count: m.GetCount(), Sum: m.GetSum(), Squares: m.GetSquares()}
+	}
+	model := Model{Gain: moments(m.GetGain()), WorseNodes: m.GetWorseNodes(),
+		WorseRows: m.GetWorseRows(), Nodes: m.GetNodes()}
+	for _, age := range m.GetAges() {
+		model.Ages = append(model.Ages, moments(age))
+	}
+	return model
 }
 
 // Message converts the review to a protobuf message. It returns nil if r is nil.

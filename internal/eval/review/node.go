@@ -67,13 +67,16 @@ func (o *NodeReview) Scalars(masked bool) []int64 {
 	for i, c := range o.Gains {
 		t.gains[i].set(c.Gain)
 		t.gains[i].nodes.SetInt64(min(c.Rows(), 1))
-		if c.Worse(voteZScore, o.MinEffect) {
+		if o.VotesWorse(c) {
 			t.gains[i].worse.SetInt64(1)
 			t.gains[i].worseRows.SetInt64(c.Rows())
 		}
 	}
 	return t.scalars()
 }
+
+// VotesWorse reports whether one of Gains shows a new model to be clearly worse than the served one.
+func (o *NodeReview) VotesWorse(c eval.Comparison) bool { return c.Worse(voteZScore, o.MinEffect) }
 
 // set converts a node's sums to fixed point. It ensures that rounding does not make the variance
 // negative.

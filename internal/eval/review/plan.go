@@ -31,6 +31,9 @@ type Plan struct {
 	// FromScratch is true if the run trains from scratch. It then starts with a round that recomputes the
 	// column statistics.
 	FromScratch bool `json:"Anew,omitempty"`
+	// NewWeights replaces FromScratch in a masked network whose fixed sets are incomplete. The run starts
+	// from an untrained model with the served model's statistics.
+	NewWeights bool `json:",omitempty"`
 	// Trial is true for an extra run that immediately follows another run, to test a different
 	// range of rows or new column statistics.
 	Trial bool `json:",omitempty"`
@@ -42,8 +45,8 @@ type Plan struct {
 
 // PlanOf converts a protobuf message, which may be nil, to a Plan.
 func PlanOf(p *choirv1.RunPlan) Plan {
-	return Plan{WindowOf(p.GetTrain()), WindowOf(p.GetJudge()), p.GetAnew(), p.GetTrial(),
-		p.GetMargin(), p.GetWhy()}
+	return Plan{WindowOf(p.GetTrain()), WindowOf(p.GetJudge()), p.GetAnew(), p.GetNewWeights(),
+		p.GetTrial(), p.GetMargin(), p.GetWhy()}
 }
 
 // Message converts the plan to a protobuf message. It returns nil for the zero Plan.
@@ -52,5 +55,5 @@ func (p Plan) Message() *choirv1.RunPlan {
 		return nil
 	}
 	return &choirv1.RunPlan{Train: p.Train.Message(), Judge: p.Validation.Message(),
-		Anew: p.FromScratch, Trial: p.Trial, Margin: p.Margin, Why: p.Why}
+		Anew: p.FromScratch, NewWeights: p.NewWeights, Trial: p.Trial, Margin: p.Margin, Why: p.Why}
 }

@@ -21,6 +21,9 @@ type Past struct {
 	Grows bool
 	// ByPeriod is true if the job's schema has splitBy.
 	ByPeriod bool
+	// KeepsStatistics is true if the next run cannot collect new statistics. KeepsWeights is true if a run
+	// from scratch keeps the job's pretrained weights.
+	KeepsStatistics, KeepsWeights bool
 }
 
 const (
@@ -53,6 +56,15 @@ const (
 //
 // Call Next only if the job's approved terms allow the column statistics to be recomputed.
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
+	plan, ok = p.next(now, due)
+	if plan.FromScratch && p.KeepsStatistics {
+		plan.FromScratch = false
+		plan.NewWeights = !p.KeepsWeights
+	}
+	return plan, ok
+}
+
+func (p Past) next(now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
 		return Plan{Train: p.Train, Validation: p.Train}, due
@@ -68,12 +80,13 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	case p.Plan.isStatisticsTrial():
 		plan, ok = p.windowTrial(now)
 		ok = ok && plan.Margin == shrinkMargin
-	case p.Plan.Margin == shrinkMargin && p.Plan.FromScratch && p.Window.Lost && !p.Restarts:
+	case p.Plan.Margin == shrinkMargin && (p.Plan.FromScratch || p.Plan.NewWeights) && p.Window.Lost &&
+		!p.Restarts:
 		// The last trial dropped old rows and trained from scratch, but its model was not released.
 		// The job's fixed number of rounds may have been too small for a new model to match the
 		// served one. Repeat the trial, this time starting from the served model.
 		plan = p.Plan
-		plan.FromScratch = false
+		plan.FromScratch, plan.NewWeights = false, false
 		return plan, true
 	}
 	if !ok {
@@ -116,7 +129,8 @@ func (p Past) validationWindow(at int64) Window {
 // It does not change the range of training rows.
 func (p Past) statisticsTrial(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
-	if !misfit || p.Plan.FromScratch || p.Renewal.Lost && !p.mayRetry(p.Renewal, p.Review.CheckedRows) {
+	if !misfit || p.Plan.FromScratch || p.KeepsStatistics ||
+		p.Renewal.Lost && !p.mayRetry(p.Renewal, p.Review.CheckedRows) {
 		return Plan{}, false
 	}
 	what := "column " + column

@@ -38,6 +38,8 @@ type Declared struct {
 	// group's sum has been unmasked, the same nodes must be summed together for the rest of the
 	// job.
 	FixedGroups bool
+	// Differences is true if the job decides by the differences between models; see package difference.
+	Differences bool
 	// PaysAttempts is true if every attempt spends privacy budget, even one that fails.
 	PaysAttempts bool
 	Settings     string // settings for external trainers, as JSON; empty if there are none
@@ -111,6 +113,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		d.Terms, d.LeastEvaluated = string(sections.Privacy), math.MaxInt64
 		d.NodesEvaluate, d.Synthetic, d.PaysAttempts = false, unvalidated, true
 	}
+	d.Differences = spec.GetDifferences() && d.trainsMaskedNetwork()
 	return d
 }
 
@@ -153,7 +156,7 @@ func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() 
 // Its updates are then summed together, but its evaluations are still summed per set. WholeGroups
 // applies only to masked jobs that have fixed sets.
 func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
-	return d.FixedGroups || d.sendsNoGradients(kind, round)
+	return d.FixedGroups || d.sendsNoGradients(kind, round) && !d.sumsDifferences(kind)
 }
 
 // Check verifies that the job's model family and privacy protection support the given settings. It

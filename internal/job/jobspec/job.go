@@ -94,7 +94,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	}
 	if err := cmp.Or(j.checkPopulation(spec, settings.Privacy),
 		j.Declared.checkMaskedDevices(spec), j.checkParts(spec), j.checkCentral(spec),
-		j.checkBaskets(spec), j.Declared.CheckCohort(spec)); err != nil {
+		j.checkBaskets(spec), j.checkDifferences(spec), j.Declared.CheckCohort(spec)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	return j, nil
@@ -328,6 +328,7 @@ func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) update
 		}
 	}
 	r.Shape = j.ShapeOf(kind, number, candidates)
+	r.Differences = j.Differences(kind, candidates).Len()
 	return r
 }
 

@@ -43,6 +43,10 @@ func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 	for i := range r.Shape.Vectors {
 		all = append(all, r.vectorField(i, unit)...)
 	}
+	if r.Differences > 0 {
+		all = append(all, r.differences(evaluates))
+		evaluates = false
+	}
 	if r.Shape.Review == nil {
 		all = append(all, r.scalars(unit)...)
 	} else if evaluates {
@@ -178,6 +182,20 @@ func (r Round) review() field {
 			}
 		},
 		write: func(s *fedavg.Sum, offset int, src []int64) { copy(s.Scalars[offset:], src) }}
+}
+
+// differences returns the section of a masked update that holds the differences between models. Nodes
+// send zeros unless the group evaluates.
+func (r Round) differences(evaluates bool) field {
+	return field{name: "differences", length: r.Differences,
+		bounds: constantBounds(-review.MaxDigit, review.MaxDigit),
+		read: func(u *updatePass, offset int, dst []int64) {
+			clear(dst)
+			if evaluates && len(u.Differences) > 0 {
+				copy(dst, u.Differences[offset:])
+			}
+		},
+		write: func(s *fedavg.Sum, _ int, src []int64) { s.Differences = append(s.Differences, src...) }}
 }
 
 // meanFields returns the section of a masked training update that holds the n scalars to be

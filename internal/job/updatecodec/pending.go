@@ -41,23 +41,39 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 		e.Positives, e.Negatives = slices.Clone(e.Positives), slices.Clone(e.Negatives)
 		e.Sums = slices.Clone(e.Sums)
 	}
+	if n := len(u.Differences); n > 0 && n != r.Differences {
+		return nil, fmt.Errorf("the update has %d differences; expected %d", n, r.Differences)
+	}
 	if r.SeparateEvaluations {
-		evaluations := h.update.Evaluations
-		if h.Evaluated() {
-			h.separateEvaluations = &PendingUpdate{update: &fedavg.Update{Weight: 1,
-				Evaluations: evaluations}}
-		}
-		h.update.Evaluations = make([]model.Evaluation, len(evaluations))
+		h.separate()
 	}
 	return h, nil
+}
+
+// separate moves what only a fixed set may sum from the update to its second input. A review also
+// describes the training rows, so a node sends it even if it has no validation rows.
+func (h *PendingUpdate) separate() {
+	u := h.update
+	second := &PendingUpdate{update: &fedavg.Update{Weight: 1, Evaluations: u.Evaluations}}
+	if h.round.Shape.Review != nil {
+		second.update.Scalars = u.Scalars
+		u.Scalars = nil
+	}
+	if h.round.Shape.Review != nil || second.Evaluated() {
+		h.separateEvaluations = second
+	}
+	u.Evaluations = make([]model.Evaluation, len(u.Evaluations))
 }
 
 // Weight returns the aggregation weight that the node publishes during the key exchange of a masked
 // round.
 func (h *PendingUpdate) Weight() uint64 { return h.round.announcedWeight(h.update) }
 
-// Evaluated reports whether the update has at least one evaluation, and no evaluation is empty.
+// Evaluated reports whether the update has differences, or evaluations of which none is empty.
 func (h *PendingUpdate) Evaluated() bool {
+	if h.round.Differences > 0 {
+		return len(h.update.Differences) > 0
+	}
 	empty := func(e model.Evaluation) bool { return e.Examples == 0 }
 	return len(h.update.Evaluations) > 0 && !slices.ContainsFunc(h.update.Evaluations, empty)
 }

@@ -40,6 +40,9 @@ type Round struct {
 	// of its update. These results are then summed over the node's fixed set instead of its whole
 	// group.
 	SeparateEvaluations bool
+	// Differences is the length of Update.Differences. If it is not 0, these take the place of the
+	// evaluations and the review in the group's sum.
+	Differences int
 
 	// Adaptive is true if this round may compress updates with the adaptive codec. It is false if
 	// the job does not use that codec. A compressed sum can overflow, and the round must then be

@@ -23,6 +23,10 @@ import (
 func (r Round) evaluations(n int) (*frame, error) {
 	shape := fedavg.Shape{WeightCap: 1, Evaluations: r.Shape.Evaluations, Task: r.Shape.Task,
 		Classes: r.Shape.Classes}
+	if r.Shape.Review != nil {
+		shape.Scalars = r.Shape.Scalars
+		shape.Review = r.Shape.Review
+	}
 	return Round{Shape: shape, Masks: r.Masks, Outputs: r.Outputs}.frame(1, ones(n), true)
 }
 
@@ -35,6 +39,9 @@ func (h *PendingUpdate) HasSecondInput() bool { return h.separateEvaluations != 
 // set. It returns nil if the node has no evaluations or no fixed set.
 func (h *PendingUpdate) maskInSet(n *secagg.Node, set secagg.Set) ([]byte, error) {
 	if h.separateEvaluations == nil || set == 0 {
+		return nil, nil
+	}
+	if h.round.Shape.Review != nil && !n.Group().SetEvaluates(set) {
 		return nil, nil
 	}
 	f, err := h.round.evaluations(set.Len())
@@ -70,6 +77,9 @@ func addEvaluations(to, set *fedavg.Sum) {
 	for i, e := range set.Evaluations {
 		to.Evaluations[i].Add(e)
 		to.Evaluated[i] += set.Evaluated[i]
+	}
+	for i, x := range set.Scalars { // a review
+		to.Scalars[i] += x
 	}
 }
 
@@ -184,7 +194,7 @@ func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []Set
 			continue
 		}
 		sum, err := set.frame.sum(ones(set.members.Len()), inputOf(total))
-		if err == nil && sum.Evaluated[0] == sum.Count {
+		if err == nil && (sum.Evaluated[0] == sum.Count || m.round.Shape.Review != nil) {
 			whole = append(whole, SetSum{set.members, sum})
 		}
 	}

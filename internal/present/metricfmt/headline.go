@@ -30,6 +30,8 @@ type Headline struct {
 	OffsetRemoved     bool    `json:"offset_removed,omitempty"`
 	// EarlierRelease is the release that was measured, unless that is the current one.
 	EarlierRelease uint64 `json:"earlier_release,omitempty"`
+	// Date is the day on which an earlier release was validated, in UTC.
+	Date string `json:"date,omitempty"`
 
 	title, where string // such as "AUC" and "on public rows"
 	reason, fix  string // the fix is empty unless the verdict calls for a warning
@@ -171,6 +173,9 @@ func (h *Headline) Cells() (metric, baseline, source string) {
 	source = h.Source
 	if h.EarlierRelease > 0 {
 		source += fmt.Sprintf(", release %d", h.EarlierRelease)
+	}
+	if h.Date != "" {
+		source += " of " + h.Date
 	}
 	return h.title + " " + format.Metric(*h.Value), baseline, source
 }

@@ -24,8 +24,8 @@ type Quality struct {
 // Of converts a coordinator's aggregated evaluation to a Quality. If no examples were evaluated,
 // the result contains only the metrics that external trainers reported.
 func Of(e *choirv1.EvaluationSum) Quality {
-	if e.GetExamples() == 0 {
-		return Quality{Reported: e.GetReported()}
+	if e.GetExamples() == 0 { // a masked network's training rounds have figures without a row count
+		return Quality{Figures: e.GetFigures(), Reported: e.GetReported()}
 	}
 	q := Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures,
 		Reported: e.Reported}

@@ -1,8 +1,10 @@
 package metricfmt
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
@@ -145,6 +147,13 @@ func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
 		rows = "public rows"
 	}
 	h.Source, h.where = "validation", "on "+rows
+	if h.EarlierRelease = m.Standing.GetMeasuredRelease(); h.EarlierRelease > 0 {
+		h.where += fmt.Sprintf(", for release %d", h.EarlierRelease)
+		if ms := m.Standing.MeasuredMs; ms > 0 {
+			h.Date = time.UnixMilli(ms).UTC().Format(time.DateOnly)
+			h.where += " of " + h.Date
+		}
+	}
 	h.Verdict, h.reason, h.fix = scorecard.Verdict(b.Verdict), b.Reason, b.fix
 	return h
 }

@@ -68,6 +68,10 @@ func (t *Terms) currentLines() []Line {
 	if len(t.Encoders) > 0 {
 		lines = append(lines, Line{"Encoder", t.encoders()})
 	}
+	if t.Differences {
+		lines = append(lines, Line{"Decisions", "by differences between models, summed over the nodes that " +
+			"are online; sums with and without a node reveal its metric against a baseline"})
+	}
 	if t.Renews {
 		lines = append(lines, Line{"Statistics", t.renewal()})
 	}

@@ -47,6 +47,8 @@ type Terms struct {
 	EveryRounds  uint64 `json:"every_rounds,omitempty"`
 	// Backtest is true if as many rounds run first without each node's newest rows.
 	Backtest bool `json:"backtest,omitempty"`
+	// Differences is true if any group may sum the differences between models; see audit.Scope.
+	Differences bool `json:"differences,omitempty"`
 
 	Epsilon float64 `json:"epsilon,omitempty"` // absent without differential privacy
 	// EpsilonAlone is the weaker privacy guarantee that a node's own noise provides. It is set only
@@ -168,6 +170,7 @@ func (t *Terms) setFromRecord(r *audit.JobTerms) {
 	t.HideAmong, t.Colluders, t.Renews = r.Masks.HideAmong, r.Masks.Colluders, s.Renews
 	t.Shareable, t.Devices = s.Shareable, s.Devices
 	t.Backtest = s.Backtest
+	t.Differences = s.Differences
 	p, err := r.Mechanism()
 	if err != nil || !p.Protects() {
 		return

@@ -116,9 +116,9 @@ func (r Run) briefReason() string {
 	switch {
 	case r.Recalled:
 		return "recalled later"
-	case r.code == reasons.NotBetter:
+	case r.code == reasons.NotBetter, r.code == reasons.DiffersFromServed:
 		return "does not beat the served model"
-	case r.code == reasons.LossNotLower:
+	case r.code == reasons.LossNotLower, r.code == reasons.GainTooSmall:
 		return "loss is not clearly below the served model's"
 	case r.code == reasons.TooFewBackers:
 		return "too few nodes evaluated the model"

@@ -123,6 +123,10 @@ type sumID struct {
 	survivors [32]byte // digest of the contributing nodes' public keys
 }
 
+// repeatableSum returns the sumID of all sums that the job's history does not restrict; see
+// jobspec.Declared.MayUnmaskAgain. Saved replies contain it, so it must not change.
+func repeatableSum() sumID { return sumID{content: sha256.Sum256([]byte("unused rows"))} }
+
 func (s sumID) write(w *canon.Writer) {
 	w.Fixed(s.content[:])
 	w.Fixed(s.survivors[:])
@@ -201,7 +205,7 @@ func (r *Records) HasEvaluated(job string, model []byte) bool {
 }
 
 func (u unmaskHistory) allows(round uint64, s sumID) error {
-	if s == unusedRowsSum() {
+	if s == repeatableSum() {
 		return nil
 	}
 	if u.reply != [32]byte{} && round <= u.round {
@@ -235,7 +239,7 @@ var errNotRecorded = errors.New("cannot record the round as unmasked")
 func (r *Records) markUnmasked(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	digest := sha256.Sum256(a.encode())
-	if err != nil || u.reply == digest || a.sum == unusedRowsSum() {
+	if err != nil || u.reply == digest || a.sum == repeatableSum() {
 		return err
 	}
 	if err := u.allows(a.key.Round, a.sum); err != nil {

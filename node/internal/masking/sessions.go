@@ -159,7 +159,7 @@ var errReplaced = errors.New("a later attempt has started")
 // shares. Otherwise the old shares could be used to unmask a second sum in the same round.
 //
 // A round that uses each row only once may have the number of a round that was unmasked before.
-func (all *Sessions) Admit(key *choirv1.RoundKey, usesRowsOnce bool) error {
+func (all *Sessions) Admit(key *choirv1.RoundKey, mayUnmaskAgain bool) error {
 	var old *session
 	var running int
 	all.locked(func() { old, running = all.byJob[key.Job], len(all.byJob) })
@@ -177,7 +177,7 @@ func (all *Sessions) Admit(key *choirv1.RoundKey, usesRowsOnce bool) error {
 		<-old.done
 	}
 	r := all.deps.Records
-	if err := r.check(key.Job, key.Round); err != nil && !usesRowsOnce {
+	if err := r.check(key.Job, key.Round); err != nil && !mayUnmaskAgain {
 		return err
 	}
 	return cmp.Or(r.create(), r.eraseReply(key.Job))

@@ -42,8 +42,8 @@ type unmaskReply struct {
 func (r *Records) sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {
-	case d.UsesRowsOnce(t.Kind):
-		return unusedRowsSum()
+	case d.MayUnmaskAgain(t.Kind):
+		return repeatableSum()
 	case d.FixedGroups || work.Grouping > 0 && d.WholeGroups(t.Kind, t.Key.Round):
 		return r.identify(work, metricsSumID(work.Grouping), survivors)
 	case !d.Repeats(t.Kind, t.Key.Round):

@@ -25,10 +25,6 @@ type RowRange struct {
 // ErrRowsUsed is returned if a device has no rows that it may add to a sum.
 var ErrRowsUsed = errors.New("the device has no unused rows for this kind of masked sum")
 
-// unusedRowsSum returns the sumID of all sums over a RowRange. The job's history does not restrict
-// these sums, because they have no rows in common.
-func unusedRowsSum() sumID { return sumID{content: sha256.Sum256([]byte("unused rows"))} }
-
 func (r *Records) rowsPath(table string, kind choirv1.RoundKind) string {
 	return filepath.Join(r.dir,
 		fmt.Sprintf("rows-%d-%x%s", kind, sha256.Sum256([]byte(table)), usedFile))

@@ -18,10 +18,9 @@ type comparer struct {
 	// evaluation until its last variant has been evaluated, and is nil otherwise. `current` holds
 	// the predictions of the model that is being evaluated.
 	full, current *gate.Recorder
-	// distances holds, for each variant evaluated so far, how much its predictions differ from the
-	// full model's.
-	distances []gate.Distance
-	scalars   []int64
+	// all holds, for each model evaluated so far, how much its predictions differ from its full model's.
+	all     []gate.Distance
+	scalars []int64
 }
 
 // wrap returns a predictor that calls p and records its predictions in the comparer. If c is nil,
@@ -40,12 +39,13 @@ func (c *comparer) wrap(m *model.Model, p task.Predictor) task.Predictor {
 func (c *comparer) next() {
 	if c.full == nil {
 		c.full = c.current
+		c.all = append(c.all, gate.Distance{})
 		return
 	}
-	c.distances = append(c.distances, gate.DistanceBetween(c.full, c.current))
-	if len(c.distances) == c.layout.Variants-1 {
-		c.scalars = append(c.scalars, gate.Scalars(c.distances)...)
-		c.full, c.distances = nil, nil
+	c.all = append(c.all, gate.DistanceBetween(c.full, c.current))
+	if n := c.layout.Variants; len(c.all)%n == 0 {
+		c.scalars = append(c.scalars, gate.Scalars(c.all[len(c.all)-n+1:])...)
+		c.full = nil
 	}
 }
 

@@ -116,11 +116,11 @@ func (plainGuard) compute(
 	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
 		return w.evaluate(ctx, t, s)
 	}
+	if s.Schema != nil {
+		return w.trainOnRows(ctx, t, s)
+	}
 	return w.train(ctx, t, s, func(work *fedavg.Work) (model.Evaluation, error) {
-		if s.Schema == nil {
-			return w.prepareFromTensors(ctx, t, s, work)
-		}
-		return w.prepareFromRows(ctx, t, s, work)
+		return w.prepareFromTensors(ctx, t, s, work)
 	})
 }
 

@@ -94,11 +94,11 @@ func (w *Trainer) addCards(t *choirv1.Task, s *ParsedJob, c *scorecards, u *feda
 	for _, sheet := range c.sheets {
 		card := sheet.Card()
 		if s.Masks().On {
-			public, round := *u, s.Round(t.Kind, t.Key.GetRound(), len(t.Candidates))
-			if _, err := w.Weigh(Task{t, s.spec}, s, round, &public); err != nil {
+			weight, err := w.publicWeight(t, s, u)
+			if err != nil {
 				return err
 			}
-			card = card.Masked(s.Schema.LabelColumn().Kind, public.Weight, w.CardSecret)
+			card = card.Masked(s.Schema.LabelColumn().Kind, weight, w.CardSecret)
 		}
 		u.Scalars = append(u.Scalars, baseline.CardScalars(s.Schema, card, sheet.offsetRemoved)...)
 	}

@@ -91,15 +91,28 @@ func NodeSeed(t *choirv1.Task, node string) uint64 {
 	return seeds.Derive("choir/node/v1", t.Seed, node, t.Key.Round)
 }
 
+// trainOnRows is train for a job that has a schema and no differential privacy.
+func (w *Trainer) trainOnRows(ctx context.Context, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error) {
+	var stats *schemas.Statistics
+	u, err := w.train(ctx, t, s, func(work *fedavg.Work) (model.Evaluation, error) {
+		m, err := w.globalModel(ctx, t, s)
+		if err != nil {
+			return model.Evaluation{}, err
+		}
+		stats = m.Statistics
+		return w.prepareFromRows(ctx, t, s, m, work)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return u, w.addDifferences(t, s, stats, nil, u)
+}
+
 // prepareFromRows prepares training on the node's rows, and evaluates the model on the validation
 // split.
 func (w *Trainer) prepareFromRows(
-	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, work *fedavg.Work,
 ) (before model.Evaluation, err error) {
-	m, err := w.globalModel(ctx, t, s)
-	if err != nil {
-		return before, err
-	}
 	work.Global = m.Params
 	// A basket recommender is incomplete until its last round, so only that result is evaluated.
 	if m.Problem().UsesLog() {
@@ -266,7 +279,7 @@ func (w *Trainer) evaluate(
 	var err error
 	u.Scalars, err = w.finishReview(ctx, s, r)
 	u.Scalars = append(u.Scalars, r.comparer.scalars...)
-	err = cmp.Or(err, w.addCards(t, s, &r.cards, u))
+	err = cmp.Or(err, w.addCards(t, s, &r.cards, u), w.addDifferences(t, s, r.unit, r, u))
 	if err != nil || !t.BaselineCounts {
 		return u, err
 	}

@@ -39,6 +39,14 @@ func (w *Trainer) Weigh(
 	return round.SetPublicWeight(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
+// publicWeight returns the weight that Weigh will give to an update that holds no counts.
+func (w *Trainer) publicWeight(t *choirv1.Task, s *ParsedJob, u *fedavg.Update) (int64, error) {
+	public := fedavg.Update{Weight: u.Weight}
+	_, err := w.Weigh(Task{t, s.spec}, s, updatecodec.Round{Shape: fedavg.Shape{WeightCap: s.WeightCap}},
+		&public)
+	return public.Weight, err
+}
+
 // countWeightRows counts the training rows that determine the weight of a masked update. It counts
 // all rows, even if the task selects only recent ones. Otherwise coordinators could vary the
 // selection and use the weight to count individual rows.

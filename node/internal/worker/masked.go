@@ -72,7 +72,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	if work.Owner, err = w.Trainer.Policy.Demand(s.Privacy, w.Trainer.Key); err != nil {
 		return err
 	}
-	if err := w.Sessions.Admit(t.Key, work.Declared.UsesRowsOnce(t.Kind)); err != nil {
+	if err := w.Sessions.Admit(t.Key, work.Declared.MayUnmaskAgain(t.Kind)); err != nil {
 		return err
 	}
 	if err := w.Sessions.FollowMoves(ctx, &work); err != nil {
@@ -135,12 +135,14 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 // fields:
 //
 //   - r.SeparateEvaluations: whether evaluations are summed separately from the rest of the update
-//   - work.Validates: whether this node has validation rows
+//   - work.Validates: whether this node has validation rows, or a review, for its fixed set
 func (w *Worker) prepareForSets(
 	t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work,
 ) {
 	r.SeparateEvaluations = !t.Spec.Declared.WholeGroups(t.Kind, t.Key.Round)
-	if len(u.Evaluations) > 0 {
+	if r.Shape.Review != nil && r.SeparateEvaluations {
+		work.Validates = true
+	} else if len(u.Evaluations) > 0 {
 		work.Validates = u.Evaluations[0].Examples > 0
 	} else if rows := w.Trainer.Source(); rows != nil {
 		work.Validates = rows.Count(store.Validation) > 0

@@ -4457,8 +4457,11 @@ type JobSpec struct {
 	Parties     uint32 `protobuf:"varint,200,opt,name=parties,proto3" json:"parties,omitempty"` // the job's first round waits until this many nodes can participate
 	// In a job for devices, the number of validation rows that a release waits for.
 	MinimumValidationRows uint32 `protobuf:"varint,220,opt,name=minimum_validation_rows,json=minimumValidationRows,proto3" json:"minimum_validation_rows,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// True if a masked job decides by the differences between models, which need no complete fixed sets.
+	// See internal/eval/difference.
+	Differences   bool `protobuf:"varint,260,opt,name=differences,proto3" json:"differences,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobSpec) Reset() {
@@ -4923,6 +4926,13 @@ func (x *JobSpec) GetMinimumValidationRows() uint32 {
 		return x.MinimumValidationRows
 	}
 	return 0
+}
+
+func (x *JobSpec) GetDifferences() bool {
+	if x != nil {
+		return x.Differences
+	}
+	return false
 }
 
 // Examples describes training data that consists of tensors rather than rows of a schema.
@@ -6725,12 +6735,16 @@ type Standing struct {
 	Backtest *Backtest `protobuf:"bytes,7,opt,name=backtest,proto3" json:"backtest,omitempty"`
 	// For a basket recommender: the examples and sums of its evaluation on each node's newest
 	// baskets or events. They include its baselines; see internal/basket.
-	Baskets       *EvaluationSum `protobuf:"bytes,8,opt,name=baskets,proto3" json:"baskets,omitempty"`
-	Scorecard     *Scorecard     `protobuf:"bytes,9,opt,name=scorecard,proto3" json:"scorecard,omitempty"` // the source of `metric` and `baseline`; absent if they are pooled
-	First         bool           `protobuf:"varint,10,opt,name=first,proto3" json:"first,omitempty"`       // true for the first release that has this backtest
-	Totals        bool           `protobuf:"varint,11,opt,name=totals,proto3" json:"totals,omitempty"`     // true if the release's job forecasts totals
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Baskets   *EvaluationSum `protobuf:"bytes,8,opt,name=baskets,proto3" json:"baskets,omitempty"`
+	Scorecard *Scorecard     `protobuf:"bytes,9,opt,name=scorecard,proto3" json:"scorecard,omitempty"` // the source of `metric` and `baseline`; absent if they are pooled
+	First     bool           `protobuf:"varint,10,opt,name=first,proto3" json:"first,omitempty"`       // true for the first release that has this backtest
+	Totals    bool           `protobuf:"varint,11,opt,name=totals,proto3" json:"totals,omitempty"`     // true if the release's job forecasts totals
+	// Set if the metrics are those of this earlier release, because no fixed set was complete when the
+	// release itself was evaluated.
+	MeasuredRelease uint64 `protobuf:"varint,12,opt,name=measured_release,json=measuredRelease,proto3" json:"measured_release,omitempty"`
+	MeasuredMs      int64  `protobuf:"varint,13,opt,name=measured_ms,json=measuredMs,proto3" json:"measured_ms,omitempty"` // when that release was published, in Unix milliseconds; 0 if unknown
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Standing) Reset() {
@@ -6838,6 +6852,20 @@ func (x *Standing) GetTotals() bool {
 		return x.Totals
 	}
 	return false
+}
+
+func (x *Standing) GetMeasuredRelease() uint64 {
+	if x != nil {
+		return x.MeasuredRelease
+	}
+	return 0
+}
+
+func (x *Standing) GetMeasuredMs() int64 {
+	if x != nil {
+		return x.MeasuredMs
+	}
+	return 0
 }
 
 // Backtest is a metric on rows later than those that the model trained on. It comes from choir try,
@@ -16206,8 +16234,11 @@ type CloseRound struct {
 	Review *Review          `protobuf:"bytes,80,opt,name=review,proto3" json:"review,omitempty"` // set in evaluation rounds that have a review
 	// Set if a masked round of devices needs another attempt before it has a result: the blob id of
 	// the total of its attempts so far, and the number of validation rows in that total.
-	Subtotal      []byte `protobuf:"bytes,240,opt,name=subtotal,proto3" json:"subtotal,omitempty"`
-	SubtotalRows  uint64 `protobuf:"varint,241,opt,name=subtotal_rows,json=subtotalRows,proto3" json:"subtotal_rows,omitempty"`
+	Subtotal     []byte `protobuf:"bytes,240,opt,name=subtotal,proto3" json:"subtotal,omitempty"`
+	SubtotalRows uint64 `protobuf:"varint,241,opt,name=subtotal_rows,json=subtotalRows,proto3" json:"subtotal_rows,omitempty"`
+	// In a job with JobSpec.differences, one for each evaluation. It is empty if too few nodes have
+	// validation rows.
+	Estimates     []*Estimate `protobuf:"bytes,260,rep,name=estimates,proto3" json:"estimates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16354,6 +16385,124 @@ func (x *CloseRound) GetSubtotalRows() uint64 {
 	return 0
 }
 
+func (x *CloseRound) GetEstimates() []*Estimate {
+	if x != nil {
+		return x.Estimates
+	}
+	return nil
+}
+
+// Estimate is a model's result within the nodes of a masked round, derived from their differences. The
+// differences between the estimates of one round are accurate. Their levels and row counts are rough.
+type Estimate struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Nodes    uint64                 `protobuf:"varint,1,opt,name=nodes,proto3" json:"nodes,omitempty"`
+	Rows     int64                  `protobuf:"varint,2,opt,name=rows,proto3" json:"rows,omitempty"`
+	RareRows int64                  `protobuf:"varint,3,opt,name=rare_rows,json=rareRows,proto3" json:"rare_rows,omitempty"` // rows of a boolean label's rarer class
+	// The task's primary metric, in millionths. An RMSE is a fraction of the label's standard deviation.
+	Metric        int64            `protobuf:"zigzag64,4,opt,name=metric,proto3" json:"metric,omitempty"`
+	Loss          int64            `protobuf:"zigzag64,5,opt,name=loss,proto3" json:"loss,omitempty"`                                // in millionths
+	LossGain      int64            `protobuf:"zigzag64,6,opt,name=loss_gain,json=lossGain,proto3" json:"loss_gain,omitempty"`        // a constant prediction's loss minus the model's, in millionths
+	DistancePpm   uint32           `protobuf:"varint,7,opt,name=distance_ppm,json=distancePpm,proto3" json:"distance_ppm,omitempty"` // see EvaluationSum.distance_ppm
+	Baseline      *BaselineMetrics `protobuf:"bytes,8,opt,name=baseline,proto3" json:"baseline,omitempty"`                           // set for the models that nodes compare row by row
+	Comparison    *ModelReview     `protobuf:"bytes,9,opt,name=comparison,proto3" json:"comparison,omitempty"`                       // with the served model; it has no ages
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Estimate) Reset() {
+	*x = Estimate{}
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Estimate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Estimate) ProtoMessage() {}
+
+func (x *Estimate) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
+func (*Estimate) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+}
+
+func (x *Estimate) GetNodes() uint64 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
+func (x *Estimate) GetRows() int64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *Estimate) GetRareRows() int64 {
+	if x != nil {
+		return x.RareRows
+	}
+	return 0
+}
+
+func (x *Estimate) GetMetric() int64 {
+	if x != nil {
+		return x.Metric
+	}
+	return 0
+}
+
+func (x *Estimate) GetLoss() int64 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
+}
+
+func (x *Estimate) GetLossGain() int64 {
+	if x != nil {
+		return x.LossGain
+	}
+	return 0
+}
+
+func (x *Estimate) GetDistancePpm() uint32 {
+	if x != nil {
+		return x.DistancePpm
+	}
+	return 0
+}
+
+func (x *Estimate) GetBaseline() *BaselineMetrics {
+	if x != nil {
+		return x.Baseline
+	}
+	return nil
+}
+
+func (x *Estimate) GetComparison() *ModelReview {
+	if x != nil {
+		return x.Comparison
+	}
+	return nil
+}
+
 // Shadow is a rounded copy of a round's model. Nodes download it as a small difference from the
 // previous round's starting model.
 type Shadow struct {
@@ -16368,7 +16517,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16380,7 +16529,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16393,7 +16542,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -16449,7 +16598,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16461,7 +16610,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16474,7 +16623,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -16561,7 +16710,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16573,7 +16722,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16586,7 +16735,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -16671,7 +16820,7 @@ type GateDecision struct {
 
 func (x *GateDecision) Reset() {
 	*x = GateDecision{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16683,7 +16832,7 @@ func (x *GateDecision) String() string {
 func (*GateDecision) ProtoMessage() {}
 
 func (x *GateDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16696,7 +16845,7 @@ func (x *GateDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateDecision.ProtoReflect.Descriptor instead.
 func (*GateDecision) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *GateDecision) GetNewest() uint64 {
@@ -16733,7 +16882,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16745,7 +16894,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16758,7 +16907,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -16805,7 +16954,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16817,7 +16966,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16830,7 +16979,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -16849,7 +16998,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16861,7 +17010,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16874,7 +17023,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -16894,7 +17043,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16906,7 +17055,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16919,7 +17068,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -16945,7 +17094,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16957,7 +17106,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16970,7 +17119,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -16990,7 +17139,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17002,7 +17151,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17015,7 +17164,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -17035,7 +17184,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17047,7 +17196,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17060,7 +17209,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -17092,7 +17241,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17104,7 +17253,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17117,7 +17266,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -17181,7 +17330,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17193,7 +17342,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17206,7 +17355,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -17249,7 +17398,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17261,7 +17410,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17274,7 +17423,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -17303,7 +17452,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17315,7 +17464,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17328,7 +17477,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -17377,7 +17526,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17389,7 +17538,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17402,7 +17551,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -17503,7 +17652,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17515,7 +17664,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17528,7 +17677,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -17578,7 +17727,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17590,7 +17739,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17603,7 +17752,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -17641,7 +17790,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17653,7 +17802,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17666,7 +17815,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *EndJob) GetJob() string {
@@ -17732,7 +17881,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17744,7 +17893,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17757,7 +17906,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -17814,7 +17963,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17826,7 +17975,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17839,7 +17988,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -17874,7 +18023,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17886,7 +18035,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17899,7 +18048,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -17928,7 +18077,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17940,7 +18089,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17953,7 +18102,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -17991,7 +18140,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18003,7 +18152,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18016,7 +18165,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -18059,7 +18208,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18071,7 +18220,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18084,7 +18233,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -18115,7 +18264,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18127,7 +18276,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18140,7 +18289,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -18185,7 +18334,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18197,7 +18346,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18210,7 +18359,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RollBack) GetModel() string {
@@ -18261,7 +18410,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18273,7 +18422,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18286,7 +18435,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -18328,7 +18477,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18340,7 +18489,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18353,7 +18502,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -18381,7 +18530,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18393,7 +18542,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18406,7 +18555,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -18430,7 +18579,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18442,7 +18591,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18455,7 +18604,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -18486,7 +18635,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18498,7 +18647,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18511,7 +18660,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -18546,7 +18695,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18558,7 +18707,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18571,7 +18720,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -18599,7 +18748,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18611,7 +18760,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18624,7 +18773,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -18649,7 +18798,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18661,7 +18810,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18674,7 +18823,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 type ListOrdersRequest struct {
@@ -18687,7 +18836,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18699,7 +18848,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18712,7 +18861,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -18740,7 +18889,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18752,7 +18901,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18765,7 +18914,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -18801,7 +18950,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18813,7 +18962,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18826,7 +18975,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *MovedNode) GetName() string {
@@ -18864,7 +19013,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18876,7 +19025,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18889,7 +19038,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -18942,7 +19091,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18954,7 +19103,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18967,7 +19116,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -19033,7 +19182,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19045,7 +19194,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19058,7 +19207,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -19102,7 +19251,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19114,7 +19263,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19127,7 +19276,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -19164,7 +19313,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19176,7 +19325,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19189,7 +19338,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -19237,7 +19386,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19249,7 +19398,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19262,7 +19411,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -19288,7 +19437,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19300,7 +19449,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19313,7 +19462,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -19335,7 +19484,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19347,7 +19496,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19360,7 +19509,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -19380,7 +19529,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19392,7 +19541,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19405,7 +19554,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -19431,7 +19580,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19443,7 +19592,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19456,7 +19605,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -19499,7 +19648,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19511,7 +19660,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19524,7 +19673,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -19549,16 +19698,18 @@ type RunPlan struct {
 	Anew  bool                   `protobuf:"varint,3,opt,name=anew,proto3" json:"anew,omitempty"`  // true if the run starts from scratch, with a statistics round and a new model
 	// True if the run immediately follows another run, to try a different row window or new
 	// statistics.
-	Trial         bool   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`
-	Margin        int32  `protobuf:"zigzag32,5,opt,name=margin,proto3" json:"margin,omitempty"` // required improvement over the served model, in tenths of a standard error
-	Why           string `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`          // human-readable explanation of the plan
+	Trial  bool   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`
+	Margin int32  `protobuf:"zigzag32,5,opt,name=margin,proto3" json:"margin,omitempty"` // required improvement over the served model, in tenths of a standard error
+	Why    string `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`          // human-readable explanation of the plan
+	// True if the run starts from an untrained model, but keeps the served model's statistics.
+	NewWeights    bool `protobuf:"varint,7,opt,name=new_weights,json=newWeights,proto3" json:"new_weights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19570,7 +19721,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19583,7 +19734,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -19628,6 +19779,13 @@ func (x *RunPlan) GetWhy() string {
 	return ""
 }
 
+func (x *RunPlan) GetNewWeights() bool {
+	if x != nil {
+		return x.NewWeights
+	}
+	return false
+}
+
 // Review holds the sums that an evaluation round collects in addition to the models' metrics. They
 // are used to compare models and to detect drift.
 type Review struct {
@@ -19650,7 +19808,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19662,7 +19820,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19675,7 +19833,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -19754,7 +19912,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19766,7 +19924,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19779,7 +19937,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -19829,7 +19987,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19841,7 +19999,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19854,7 +20012,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -19891,7 +20049,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19903,7 +20061,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19916,7 +20074,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -19960,7 +20118,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19972,7 +20130,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19985,7 +20143,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -20026,7 +20184,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20038,7 +20196,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20051,7 +20209,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *OddNode) GetNode() string {
@@ -20088,7 +20246,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20100,7 +20258,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20113,7 +20271,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -20176,7 +20334,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20188,7 +20346,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20201,7 +20359,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -20230,7 +20388,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20242,7 +20400,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20255,7 +20413,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -20291,7 +20449,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20303,7 +20461,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20316,7 +20474,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -20358,7 +20516,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20370,7 +20528,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20383,7 +20541,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -20473,7 +20631,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20485,7 +20643,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20498,7 +20656,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -20623,7 +20781,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20635,7 +20793,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20648,7 +20806,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -20702,7 +20860,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20714,7 +20872,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20727,7 +20885,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -20773,7 +20931,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20785,7 +20943,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20798,7 +20956,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 type Overview struct {
@@ -20821,7 +20979,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20833,7 +20991,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20846,7 +21004,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *Overview) GetCluster() string {
@@ -20936,7 +21094,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20948,7 +21106,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20961,7 +21119,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -20988,7 +21146,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21000,7 +21158,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21013,7 +21171,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -21110,7 +21268,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21122,7 +21280,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21135,7 +21293,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -21304,7 +21462,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21316,7 +21474,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21329,7 +21487,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -21371,7 +21529,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21383,7 +21541,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21396,7 +21554,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -21439,7 +21597,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21451,7 +21609,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21464,7 +21622,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *Concern) GetKind() string {
@@ -21882,7 +22040,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
 	"\n" +
-	"RelayReply\"\xdc\x0f\n" +
+	"RelayReply\"\xff\x0f\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -21956,7 +22114,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05query\x18\x82\x01 \x01(\fR\x05query\x12\"\n" +
 	"\fgate_answers\x18\x8c\x01 \x01(\bR\vgateAnswers\x12\x19\n" +
 	"\aparties\x18\xc8\x01 \x01(\rR\aparties\x127\n" +
-	"\x17minimum_validation_rows\x18\xdc\x01 \x01(\rR\x15minimumValidationRows\"L\n" +
+	"\x17minimum_validation_rows\x18\xdc\x01 \x01(\rR\x15minimumValidationRows\x12!\n" +
+	"\vdifferences\x18\x84\x02 \x01(\bR\vdifferences\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -22105,7 +22264,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0eoffset_removed\x18\x06 \x01(\bR\roffsetRemoved\x12+\n" +
 	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
 	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\x12\x14\n" +
-	"\x05worse\x18\t \x01(\bR\x05worse\"\xa1\x03\n" +
+	"\x05worse\x18\t \x01(\bR\x05worse\"\xed\x03\n" +
 	"\bStanding\x12(\n" +
 	"\x06metric\x18\x01 \x01(\v2\x10.choir.v1.FigureR\x06metric\x12,\n" +
 	"\bbaseline\x18\x02 \x01(\v2\x10.choir.v1.FigureR\bbaseline\x12!\n" +
@@ -22118,7 +22277,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tscorecard\x18\t \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\x12\x14\n" +
 	"\x05first\x18\n" +
 	" \x01(\bR\x05first\x12\x16\n" +
-	"\x06totals\x18\v \x01(\bR\x06totals\"\xb4\x02\n" +
+	"\x06totals\x18\v \x01(\bR\x06totals\x12)\n" +
+	"\x10measured_release\x18\f \x01(\x04R\x0fmeasuredRelease\x12\x1f\n" +
+	"\vmeasured_ms\x18\r \x01(\x03R\n" +
+	"measuredMs\"\xb4\x02\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
@@ -22919,7 +23081,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\x9c\x04\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xcf\x04\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -22941,7 +23103,20 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04sets\x18( \x03(\v2\x17.choir.v1.SetEvaluationR\x04sets\x12(\n" +
 	"\x06review\x18P \x01(\v2\x10.choir.v1.ReviewR\x06review\x12\x1b\n" +
 	"\bsubtotal\x18\xf0\x01 \x01(\fR\bsubtotal\x12$\n" +
-	"\rsubtotal_rows\x18\xf1\x01 \x01(\x04R\fsubtotalRows\"}\n" +
+	"\rsubtotal_rows\x18\xf1\x01 \x01(\x04R\fsubtotalRows\x121\n" +
+	"\testimates\x18\x84\x02 \x03(\v2\x12.choir.v1.EstimateR\testimates\"\xab\x02\n" +
+	"\bEstimate\x12\x14\n" +
+	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x12\n" +
+	"\x04rows\x18\x02 \x01(\x03R\x04rows\x12\x1b\n" +
+	"\trare_rows\x18\x03 \x01(\x03R\brareRows\x12\x16\n" +
+	"\x06metric\x18\x04 \x01(\x12R\x06metric\x12\x12\n" +
+	"\x04loss\x18\x05 \x01(\x12R\x04loss\x12\x1b\n" +
+	"\tloss_gain\x18\x06 \x01(\x12R\blossGain\x12!\n" +
+	"\fdistance_ppm\x18\a \x01(\rR\vdistancePpm\x125\n" +
+	"\bbaseline\x18\b \x01(\v2\x19.choir.v1.BaselineMetricsR\bbaseline\x125\n" +
+	"\n" +
+	"comparison\x18\t \x01(\v2\x15.choir.v1.ModelReviewR\n" +
+	"comparison\"}\n" +
 	"\x06Shadow\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +
@@ -23190,14 +23365,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tRowWindow\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x1d\n" +
 	"\n" +
-	"newest_ppm\x18\x02 \x01(\rR\tnewestPpm\"\xb3\x01\n" +
+	"newest_ppm\x18\x02 \x01(\rR\tnewestPpm\"\xd4\x01\n" +
 	"\aRunPlan\x12)\n" +
 	"\x05train\x18\x01 \x01(\v2\x13.choir.v1.RowWindowR\x05train\x12)\n" +
 	"\x05judge\x18\x02 \x01(\v2\x13.choir.v1.RowWindowR\x05judge\x12\x12\n" +
 	"\x04anew\x18\x03 \x01(\bR\x04anew\x12\x14\n" +
 	"\x05trial\x18\x04 \x01(\bR\x05trial\x12\x16\n" +
 	"\x06margin\x18\x05 \x01(\x11R\x06margin\x12\x10\n" +
-	"\x03why\x18\x06 \x01(\tR\x03why\"\xb2\x02\n" +
+	"\x03why\x18\x06 \x01(\tR\x03why\x12\x1f\n" +
+	"\vnew_weights\x18\a \x01(\bR\n" +
+	"newWeights\"\xb2\x02\n" +
 	"\x06Review\x12\x12\n" +
 	"\x04rows\x18\x01 \x03(\x03R\x04rows\x12-\n" +
 	"\x06models\x18\x02 \x03(\v2\x15.choir.v1.ModelReviewR\x06models\x120\n" +
@@ -23500,7 +23677,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 273)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 274)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -23698,86 +23875,87 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*CutRound)(nil),                  // 193: choir.v1.CutRound
 	(*Charge)(nil),                    // 194: choir.v1.Charge
 	(*CloseRound)(nil),                // 195: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 196: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 197: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 198: choir.v1.PublishRelease
-	(*GateDecision)(nil),              // 199: choir.v1.GateDecision
-	(*RecordIncident)(nil),            // 200: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 201: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 202: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 203: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 204: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 205: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 206: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 207: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 208: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 209: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 210: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 211: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 212: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 213: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 214: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 215: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 216: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 217: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 218: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 219: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 220: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 221: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 222: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 223: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 224: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 225: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 226: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 227: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 228: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 229: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 230: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 231: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 232: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 233: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 234: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 235: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 236: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 237: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 238: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 239: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 240: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 241: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 242: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 243: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 244: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 245: choir.v1.RunPlan
-	(*Review)(nil),                    // 246: choir.v1.Review
-	(*ModelReview)(nil),               // 247: choir.v1.ModelReview
-	(*Moments)(nil),                   // 248: choir.v1.Moments
-	(*ColumnReview)(nil),              // 249: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 250: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 251: choir.v1.OddNode
-	(*Condition)(nil),                 // 252: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 253: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 254: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 255: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 256: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 257: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 258: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 259: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 260: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 261: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 262: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 263: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 264: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 265: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 266: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 267: choir.v1.Concern
-	nil,                               // 268: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 269: choir.v1.LabelStatuses.CancelledAliasesEntry
-	nil,                               // 270: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 271: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 272: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 273: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 274: choir.v1.OrderStatus.SkippedEntry
-	nil,                               // 275: choir.v1.SyncOrdersReply.RepeatedAsEntry
+	(*Estimate)(nil),                  // 196: choir.v1.Estimate
+	(*Shadow)(nil),                    // 197: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 198: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 199: choir.v1.PublishRelease
+	(*GateDecision)(nil),              // 200: choir.v1.GateDecision
+	(*RecordIncident)(nil),            // 201: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 202: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 203: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 204: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 205: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 206: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 207: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 208: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 209: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 210: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 211: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 212: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 213: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 214: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 215: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 216: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 217: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 218: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 219: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 220: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 221: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 222: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 223: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 224: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 225: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 226: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 227: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 228: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 229: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 230: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 231: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 232: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 233: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 234: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 235: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 236: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 237: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 238: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 239: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 240: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 241: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 242: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 243: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 244: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 245: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 246: choir.v1.RunPlan
+	(*Review)(nil),                    // 247: choir.v1.Review
+	(*ModelReview)(nil),               // 248: choir.v1.ModelReview
+	(*Moments)(nil),                   // 249: choir.v1.Moments
+	(*ColumnReview)(nil),              // 250: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 251: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 252: choir.v1.OddNode
+	(*Condition)(nil),                 // 253: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 254: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 255: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 256: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 257: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 258: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 259: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 260: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 261: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 262: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 263: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 264: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 265: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 266: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 267: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 268: choir.v1.Concern
+	nil,                               // 269: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 270: choir.v1.LabelStatuses.CancelledAliasesEntry
+	nil,                               // 271: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 272: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 273: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 274: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 275: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 276: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	59,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -23790,7 +23968,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	174, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	268, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	269, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -23798,11 +23976,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	252, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	253, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	250, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	251, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -23814,8 +23992,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	52,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	50,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	52,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	236, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	253, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	237, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	254, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	46,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	49,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	35,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -23825,10 +24003,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	34,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	33,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	35,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	244, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	244, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	245, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	245, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	54,  // 47: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
-	269, // 48: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
+	270, // 48: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
 	35,  // 49: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 50: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 51: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -23850,8 +24028,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	33,  // 67: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	74,  // 68: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	101, // 69: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	244, // 70: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	244, // 71: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	245, // 70: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	245, // 71: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	80,  // 72: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	75,  // 73: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	75,  // 74: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -23872,11 +24050,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 89: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	85,  // 90: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	86,  // 91: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	270, // 92: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	271, // 92: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	93,  // 93: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	271, // 94: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	272, // 94: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	98,  // 95: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	272, // 96: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	273, // 96: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	102, // 97: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	38,  // 98: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	100, // 99: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -23886,10 +24064,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	41,  // 103: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	109, // 104: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	116, // 105: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	216, // 106: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	217, // 106: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	117, // 107: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	216, // 108: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	216, // 109: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	217, // 108: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	217, // 109: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	142, // 110: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	137, // 111: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	70,  // 112: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -23905,9 +24083,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	163, // 122: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	76,  // 123: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	144, // 124: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	245, // 125: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	246, // 126: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	251, // 127: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	246, // 125: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	247, // 126: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	252, // 127: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	59,  // 128: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	59,  // 129: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
 	139, // 130: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
@@ -23940,7 +24118,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	162, // 157: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
 	161, // 158: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	159, // 159: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	255, // 160: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	256, // 160: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
 	44,  // 161: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
 	84,  // 162: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
 	41,  // 163: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
@@ -23960,39 +24138,39 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	193, // 177: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
 	194, // 178: choir.v1.Command.charge:type_name -> choir.v1.Charge
 	195, // 179: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	197, // 180: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	198, // 181: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	200, // 182: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	214, // 183: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	201, // 184: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	202, // 185: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	206, // 186: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	207, // 187: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	208, // 188: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	209, // 189: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	211, // 190: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	215, // 191: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	217, // 192: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	219, // 193: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	226, // 194: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	220, // 195: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	221, // 196: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	198, // 180: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	199, // 181: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	201, // 182: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	215, // 183: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	202, // 184: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	203, // 185: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	207, // 186: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	208, // 187: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	209, // 188: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	210, // 189: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	212, // 190: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	216, // 191: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	218, // 192: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	220, // 193: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	227, // 194: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	221, // 195: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	222, // 196: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	172, // 197: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	222, // 198: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	223, // 199: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	224, // 200: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	225, // 201: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	223, // 198: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	224, // 199: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	225, // 200: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	226, // 201: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	22,  // 202: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	210, // 203: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	211, // 203: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	186, // 204: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
 	190, // 205: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	227, // 206: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	228, // 207: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	203, // 208: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	228, // 206: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	229, // 207: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	204, // 208: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
 	17,  // 209: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
 	178, // 210: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
 	179, // 211: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	218, // 212: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	219, // 212: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
 	185, // 213: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
 	169, // 214: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
 	171, // 215: choir.v1.Command.act:type_name -> choir.v1.Act
@@ -24001,10 +24179,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	170, // 218: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
 	174, // 219: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
 	34,  // 220: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	273, // 221: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	274, // 221: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
 	59,  // 222: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
 	183, // 223: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	243, // 224: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	244, // 224: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
 	182, // 225: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
 	81,  // 226: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
 	181, // 227: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
@@ -24022,191 +24200,194 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	35,  // 239: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
 	35,  // 240: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
 	77,  // 241: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	196, // 242: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	197, // 242: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
 	189, // 243: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	246, // 244: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	35,  // 245: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 246: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 247: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	76,  // 248: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	77,  // 249: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	199, // 250: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
-	41,  // 251: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
-	35,  // 252: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	243, // 253: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	245, // 254: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	212, // 255: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	181, // 256: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	81,  // 257: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
-	213, // 258: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 259: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	216, // 260: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	216, // 261: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	234, // 262: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	233, // 263: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	235, // 264: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	274, // 265: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 266: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	239, // 267: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	236, // 268: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	275, // 269: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	244, // 270: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	244, // 271: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	247, // 272: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	249, // 273: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	248, // 274: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	248, // 275: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	250, // 276: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	256, // 277: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	257, // 278: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	254, // 279: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	259, // 280: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	258, // 281: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	264, // 282: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	267, // 283: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	262, // 284: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	263, // 285: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	82,  // 286: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	82,  // 287: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	265, // 288: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	266, // 289: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	80,  // 290: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	82,  // 291: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	79,  // 292: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	82,  // 293: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 294: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 295: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 296: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 297: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 298: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	62,  // 299: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	65,  // 300: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	69,  // 301: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	72,  // 302: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	55,  // 303: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	89,  // 304: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	91,  // 305: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	94,  // 306: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	96,  // 307: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	103, // 308: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	105, // 309: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	107, // 310: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	110, // 311: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	114, // 312: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	118, // 313: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	120, // 314: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	122, // 315: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	112, // 316: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	124, // 317: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	126, // 318: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	135, // 319: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	137, // 320: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	141, // 321: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	141, // 322: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	72,  // 323: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	69,  // 324: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	148, // 325: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	151, // 326: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	128, // 327: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	130, // 328: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	240, // 329: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	134, // 330: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	133, // 331: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	132, // 332: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	70,  // 333: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	152, // 334: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	154, // 335: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	229, // 336: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	231, // 337: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	237, // 338: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 339: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 340: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 341: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 342: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	204, // 343: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 344: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	241, // 345: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 346: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 347: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 348: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	47,  // 349: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	156, // 350: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	70,  // 351: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	69,  // 352: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	158, // 353: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	164, // 354: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	166, // 355: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	57,  // 356: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	260, // 357: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 358: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 359: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 360: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 361: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 362: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	64,  // 363: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	66,  // 364: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	70,  // 365: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	73,  // 366: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	56,  // 367: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	90,  // 368: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	92,  // 369: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	95,  // 370: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	97,  // 371: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	104, // 372: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	106, // 373: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	108, // 374: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	111, // 375: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	115, // 376: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	119, // 377: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	121, // 378: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	123, // 379: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	113, // 380: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	125, // 381: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	127, // 382: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	136, // 383: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	138, // 384: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	142, // 385: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	142, // 386: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	73,  // 387: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	70,  // 388: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	149, // 389: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	70,  // 390: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	129, // 391: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	131, // 392: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	70,  // 393: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	73,  // 394: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	73,  // 395: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	138, // 396: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 397: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	153, // 398: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	155, // 399: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	230, // 400: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	232, // 401: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	238, // 402: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 403: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 404: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 405: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 406: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	205, // 407: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 408: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	242, // 409: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 410: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 411: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 412: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	48,  // 413: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	157, // 414: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	71,  // 415: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	70,  // 416: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	160, // 417: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	165, // 418: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	167, // 419: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	58,  // 420: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	261, // 421: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	358, // [358:422] is the sub-list for method output_type
-	294, // [294:358] is the sub-list for method input_type
-	294, // [294:294] is the sub-list for extension type_name
-	294, // [294:294] is the sub-list for extension extendee
-	0,   // [0:294] is the sub-list for field type_name
+	247, // 244: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	196, // 245: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
+	78,  // 246: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
+	248, // 247: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
+	35,  // 248: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 249: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 250: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	76,  // 251: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	77,  // 252: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	200, // 253: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
+	41,  // 254: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
+	35,  // 255: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	244, // 256: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	246, // 257: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	213, // 258: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	181, // 259: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	81,  // 260: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
+	214, // 261: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 262: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	217, // 263: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	217, // 264: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	235, // 265: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	234, // 266: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	236, // 267: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	275, // 268: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 269: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	240, // 270: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	237, // 271: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	276, // 272: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	245, // 273: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	245, // 274: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	248, // 275: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	250, // 276: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	249, // 277: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	249, // 278: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	251, // 279: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	257, // 280: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	258, // 281: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	255, // 282: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	260, // 283: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	259, // 284: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	265, // 285: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	268, // 286: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	263, // 287: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	264, // 288: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	82,  // 289: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	82,  // 290: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	266, // 291: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	267, // 292: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	80,  // 293: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	82,  // 294: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	79,  // 295: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	82,  // 296: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 297: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 298: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 299: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 300: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 301: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	62,  // 302: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	65,  // 303: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	69,  // 304: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	72,  // 305: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	55,  // 306: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	89,  // 307: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	91,  // 308: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	94,  // 309: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	96,  // 310: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	103, // 311: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	105, // 312: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	107, // 313: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	110, // 314: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	114, // 315: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	118, // 316: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	120, // 317: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	122, // 318: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	112, // 319: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	124, // 320: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	126, // 321: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	135, // 322: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	137, // 323: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	141, // 324: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	141, // 325: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	72,  // 326: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	69,  // 327: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	148, // 328: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	151, // 329: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	128, // 330: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	130, // 331: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	241, // 332: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	134, // 333: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	133, // 334: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	132, // 335: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	70,  // 336: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	152, // 337: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	154, // 338: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	230, // 339: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	232, // 340: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	238, // 341: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 342: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 343: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 344: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 345: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	205, // 346: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 347: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	242, // 348: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 349: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 350: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 351: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	47,  // 352: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	156, // 353: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	70,  // 354: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	69,  // 355: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	158, // 356: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	164, // 357: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	166, // 358: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	57,  // 359: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	261, // 360: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 361: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 362: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 363: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 364: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 365: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	64,  // 366: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	66,  // 367: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	70,  // 368: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	73,  // 369: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	56,  // 370: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	90,  // 371: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	92,  // 372: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	95,  // 373: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	97,  // 374: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	104, // 375: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	106, // 376: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	108, // 377: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	111, // 378: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	115, // 379: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	119, // 380: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	121, // 381: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	123, // 382: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	113, // 383: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	125, // 384: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	127, // 385: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	136, // 386: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	138, // 387: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	142, // 388: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	142, // 389: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	73,  // 390: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	70,  // 391: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	149, // 392: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	70,  // 393: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	129, // 394: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	131, // 395: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	70,  // 396: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	73,  // 397: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	73,  // 398: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	138, // 399: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 400: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	153, // 401: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	155, // 402: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	231, // 403: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	233, // 404: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	239, // 405: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 406: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 407: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 408: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 409: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	206, // 410: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 411: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	243, // 412: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 413: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 414: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 415: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	48,  // 416: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	157, // 417: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	71,  // 418: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	70,  // 419: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	160, // 420: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	165, // 421: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	167, // 422: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	58,  // 423: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	262, // 424: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	361, // [361:425] is the sub-list for method output_type
+	297, // [297:361] is the sub-list for method input_type
+	297, // [297:297] is the sub-list for extension type_name
+	297, // [297:297] is the sub-list for extension extendee
+	0,   // [0:297] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -24288,7 +24469,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   273,
+			NumMessages:   274,
 			NumExtensions: 0,
 			NumServices:   22,
 		},

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/job"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/rpc"
 	"choir.example/model"
@@ -80,6 +81,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if req.Spec, err = j.Spec(p.Model.Schema); err != nil {
 		return nil, nil, err
 	}
+	req.Spec.Differences = jobspec.CanUseDifferences(req.Spec)
 	stateProtocol(req.Spec)
 	return req, file, nil
 }

@@ -35,6 +35,9 @@ func (s *source) basis(schema *schemas.Schema) job.Basis {
 
 // stateProtocol records the protocol version that a job's nodes need.
 func stateProtocol(spec *choirv1.JobSpec) {
+	if spec.Differences {
+		spec.Protocol = max(spec.Protocol, uint32(protocol.Differences))
+	}
 	spec.Protocol = max(spec.Protocol, protocol.Floor, state.SchemaNeeds(spec.Schema))
 	if settings, err := jobspec.Settings(spec); err == nil { // CheckSpec reports the error
 		spec.Protocol = max(spec.Protocol, jobspec.Needs(settings))
@@ -52,6 +55,7 @@ func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	spec.Imported = s.imported
+	spec.Differences = !s.experiment && jobspec.CanUseDifferences(spec)
 	stateProtocol(spec)
 	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
 		if settingErr := (*setting.Error)(nil); errors.As(err, &settingErr) {
