@@ -162,12 +162,12 @@ func (t *transition) republish(r Release) error {
 func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	spec := j.MustSpec()
 	switch {
+	// Even an idle recurring job leaves its held model only for a served release.
+	case j.Held > 0 && j.Served.IsZero() && s.recalledBy(spec.Model, j.Held) == o.Number:
+		return true
 	case j.Wakes > 0 && !j.Ending.Resumes && (!j.Ending.Interrupted || j.Release > 0):
 		return false
 	case o.Recalls("", 0, j.Model, j.Served, j.Best.Model), s.sharesWeights(o, j.Model):
-		return true
-	// A recurring job leaves its held model only for a served release.
-	case j.Held > 0 && j.Served.IsZero() && s.recalledBy(spec.Model, j.Held) == o.Number:
 		return true
 	case j.Release == 0:
 		// The error is ignored because the digest was validated when the job was submitted.
