@@ -88,7 +88,7 @@ func (a *assessor) addFailure(v *modelView) {
 	}
 	fix := advice.New("ask the node owner what has changed in the rows or their labels; ",
 		nodeStatusHint(), "; if the rows are correct, ", retrainHint(v.job))
-	mayBeTheRelease := v.release.From == 0 && 2*len(f.Nodes) > int(v.Due)
+	mayBeTheRelease := !v.release.IsRollback() && 2*len(f.Nodes) > int(v.Due)
 	if v.LiveRelease > 0 && v.LiveRelease < v.Release {
 		text += fmt.Sprintf(" (measured for release %d)", v.LiveRelease)
 		fix = advice.New("new rows will show whether release ", v.Release, " is better; ", fix)

@@ -138,3 +138,20 @@ func TestTheHeadlineAfterARollback(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailingForcedReleaseSuggestsARollback(t *testing.T) {
+	w := newWorld()
+	forced := w.release("daily", time.Hour)
+	forced.From = 2
+	forced.Forced = true
+	for i := range w.Nodes {
+		w.reportOnly(i, 0, .15).Release = forced.Version
+	}
+	var fixes string
+	for _, alert := range w.assess().Overview.Concerns {
+		fixes += alert.Cure
+	}
+	if !strings.Contains(fixes, "if release 3 is the cause, run choir model rollback buy --to 2") {
+		t.Error(fixes)
+	}
+}

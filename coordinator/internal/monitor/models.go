@@ -193,7 +193,7 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 func (a *assessor) addReport(v *modelView, node string, m *choirv1.ModelCondition) {
 	report := livequality.NodeReport{Node: node, Condition: m}
 	last, version := m.Days[len(m.Days)-1], m.Release
-	if v.release.From > 0 {
+	if v.release.IsRollback() {
 		r, ok := a.State.Release(v.Model, version)
 		switch {
 		case version == v.Release || version == 0: // 0 is unknown

@@ -66,6 +66,10 @@ func (r *Release) hold(h *Hold) {
 // Kept reports whether the coordinators keep the variant's file until its release is deleted.
 func (v Variant) Kept() bool { return v.Published || v.Reason == audit.ReasonHeld }
 
+// IsRollback reports whether the release restores a model that was published before. A forced
+// release also copies an earlier version, but its model is new to the nodes.
+func (r Release) IsRollback() bool { return r.From > 0 && !r.Forced }
+
 // WhyHeld says why the release is held, and how to publish it. It returns nil for other releases.
 func (r Release) WhyHeld() *reasons.Reason {
 	if r.Hold == nil {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"choir.example/internal/protocol"
@@ -83,8 +82,11 @@ func (s *State) oldestServed() uint32 {
 // RollbackTarget returns the release to suggest for a rollback from r. This is the newest earlier
 // release that is still available and has a different model file. Apply depends on this rule.
 func (s *State) RollbackTarget(r Release) (Release, bool) {
+	before := r.Version
+	if r.IsRollback() {
+		before = r.From
+	}
 	return s.newest(r.Model, func(old Release) bool {
-		return old.Version < cmp.Or(r.From, r.Version) && !old.Deleted &&
-			old.Variants[0].Blob != r.Variants[0].Blob
+		return old.Version < before && !old.Deleted && old.Variants[0].Blob != r.Variants[0].Blob
 	})
 }

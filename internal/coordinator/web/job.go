@@ -166,10 +166,10 @@ func roundProgress(j *state.Job) string {
 // rollbackAfter returns the served release if only rollbacks have followed a job's release.
 func rollbackAfter(s *state.State, model string, version uint64) (state.Release, bool) {
 	trained := slices.ContainsFunc(s.Releases[model], func(r state.Release) bool {
-		return r.Version > version && r.From == 0 && r.Withheld() == ""
+		return r.Version > version && !r.IsRollback() && r.Withheld() == ""
 	})
 	r, ok := s.Newest(model)
-	return r, ok && !trained && r.From > 0 && !r.Forced && r.Version > version && version > 0 && r.Recalled == 0
+	return r, ok && !trained && r.IsRollback() && r.Version > version && version > 0 && r.Recalled == 0
 }
 
 // resultTiles shows the job's last release or the rollback that replaced it, and the job's current
