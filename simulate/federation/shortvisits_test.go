@@ -57,18 +57,18 @@ func (f *deviceFleet) launchUntilServed(limit, interval time.Duration) (launches
 }
 
 // giveFirstOrder signs and submits the federation's first order.
-func (f *deviceFleet) giveFirstOrder(role seal.Role, o *audit.Order, secret []byte) {
-	by, err := f.Credential(role, "olga")
-	f.must(err)
-	o.Cluster, o.Number, o.By, o.TimeMS = f.cfg.Cluster, 1, "olga", time.Now().UnixMilli()
+func (s *shops) giveFirstOrder(role seal.Role, o *audit.Order, secret []byte) {
+	by, err := s.Credential(role, "olga")
+	s.must(err)
+	o.Cluster, o.Number, o.By, o.TimeMS = s.cfg.Cluster, 1, "olga", time.Now().UnixMilli()
 	o.Sign(by)
-	conn, err := rpc.Dial(f.Addresses()[0], f.cfg.Network.Dialer("olga"),
-		seal.ClientTLS(by, f.Root(), time.Now, "h2", nil))
-	f.must(err)
+	conn, err := rpc.Dial(s.Addresses()[0], s.cfg.Network.Dialer("olga"),
+		seal.ClientTLS(by, s.Root(), time.Now, "h2", nil))
+	s.must(err)
 	defer conn.Close()
-	_, err = choirv1.NewOrdersClient(conn).Give(f.t.Context(),
+	_, err = choirv1.NewOrdersClient(conn).Give(s.t.Context(),
 		&choirv1.GiveOrderRequest{Record: audit.Encode(o), Secret: secret})
-	f.must(err)
+	s.must(err)
 	time.Sleep(10 * time.Second)
 }
 
