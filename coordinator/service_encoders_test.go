@@ -25,15 +25,18 @@ func TestAnEncoderLastsAsLongAsItsRelease(t *testing.T) {
 func TestAHeldReleaseKeepsItsEncoder(t *testing.T) {
 	id := state.Digest{7}
 	held := state.Release{Model: "m", Version: 1, Hold: &state.Hold{}, Encoders: []state.Digest{id},
-		Variants: []state.Variant{{Name: "float32", Blob: state.Digest{1}, Reason: audit.ReasonHeld}}}
+		Variants: []state.Variant{{Name: "float32", Blob: state.Digest{1},
+			Reason: audit.ReasonHeld}}}
 	for _, deleted := range []bool{false, true} {
 		held.Deleted = deleted
 		s := state.New()
 		s.Releases["m"] = []state.Release{held}
 		needed, _ := neededBlobs(s)
 		for _, blob := range []state.Digest{id, held.Variants[0].Blob} {
-			if live := slices.Contains(liveBlobs(s), blob); live == deleted || needed[blob] == deleted {
-				t.Errorf("deleted %v: blob %d is live: %v, needed: %v", deleted, blob[0], live, needed[blob])
+			live := slices.Contains(liveBlobs(s), blob)
+			if live == deleted || needed[blob] == deleted {
+				t.Errorf("deleted %v: blob %d is live: %v, needed: %v",
+					deleted, blob[0], live, needed[blob])
 			}
 		}
 	}

@@ -138,7 +138,8 @@ func TestRecallingAHeldModelEndsItsJob(t *testing.T) {
 				})
 				held := s.newestRecord()
 				if c.trainsOn {
-					s.lines[far].Set(slowline.Shape{RoundTrip: 300 * time.Millisecond}) // rounds take time
+					// Without latency, all rounds would end at once in virtual time.
+					s.lines[far].Set(slowline.Shape{RoundTrip: 300 * time.Millisecond})
 					s.must(s.controlSecond("continue", 1000))
 					s.until("further rounds", time.Minute,
 						func() bool { return s.job("second").Round > held.Round+2 })
@@ -147,7 +148,7 @@ func TestRecallingAHeldModelEndsItsJob(t *testing.T) {
 				s.recall(held)
 				err := s.controlSecond("continue", 1)
 				if err == nil || !strings.Contains(err.Error(), "recalled release 2 of job") {
-					s.t.Errorf("the job is %s, and continuing it gives: %v", s.job("second").State, err)
+					s.t.Errorf("continue the %s job: %v", s.job("second").State, err)
 				}
 				s.serves(far, 1, 0)
 			}, withChannels(800, 200))

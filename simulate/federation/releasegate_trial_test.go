@@ -116,7 +116,8 @@ func TestTheGateHoldsATrialThatWinsBelowItsBaseline(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		trial := s.trialAfterDrift(62, 20)
-		if trial.Held != s.newestRecord().Version || !strings.Contains(trial.Reason, "clearly worse") {
+		if trial.Held != s.newestRecord().Version ||
+			!strings.Contains(trial.Reason, "clearly worse") {
 			s.t.Fatalf("held %d, released %d: %s", trial.Held, trial.Release, trial.Reason)
 		}
 		time.Sleep(time.Minute)

@@ -43,7 +43,8 @@ func (s *shops) serveEverywhere(version uint64) {
 }
 
 func (s *shops) rollBackToFirst() {
-	r, err := s.Rollouts().RollBack(s.t.Context(), &choirv1.RollBackRequest{Model: "job", Version: 1})
+	r, err := s.Rollouts().RollBack(s.t.Context(),
+		&choirv1.RollBackRequest{Model: "job", Version: 1})
 	s.must(err)
 	s.serveEverywhere(r.Version)
 }

@@ -169,7 +169,8 @@ func rollbackAfter(s *state.State, model string, version uint64) (state.Release,
 		return r.Version > version && !r.IsRollback() && r.Withheld() == ""
 	})
 	r, ok := s.Newest(model)
-	return r, ok && !trained && r.IsRollback() && r.Version > version && version > 0 && r.Recalled == 0
+	return r, ok && !trained && r.IsRollback() && r.Version > version && version > 0 &&
+		r.Recalled == 0
 }
 
 // resultTiles shows the job's last release or the rollback that replaced it, and the job's current

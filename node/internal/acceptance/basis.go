@@ -42,7 +42,8 @@ type Basis struct {
 // returns an error if the range of training or validation rows is invalid.
 func BasisOf(r *choirv1.Release) (Basis, error) {
 	b := Basis{Train: review.WindowOf(r.TrainWindow), Validation: review.WindowOf(r.JudgeWindow),
-		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain}
+		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise,
+		ReplacesPlain: r.ReplacesPlain}
 	// A forced release copies a held one, which no node has served.
 	if r.From > 0 && !r.Forced {
 		b.Rollback = true
