@@ -251,7 +251,7 @@ func (c *Coordinator) statuses(
 		}
 		why := reasonpb.Of(status)
 		if rounds.HasWork(j) || len(jobs) == 1 {
-			all := c.presence.Survey(ctx, s, j.Name, rounds.SeenWindow(spec))
+			all := c.rounds.Survey(ctx, s, j, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
 			notes := append(rounds.WithoutSet(s, j, all, status.LeftOut), rounds.WhyUnplanned(s, j)...)

@@ -69,7 +69,7 @@ func (c nodesService) Poll(
 		if req.Onward && isCounted(s, req.Working.GetKey(), node) {
 			req.Onward, req.Working = false, nil
 		}
-		reply, err := c.pollReply(visibleTo(s, node), node, req, ctx.Err() != nil)
+		reply, err := c.pollReply(call, visibleTo(s, node), node, req, ctx.Err() != nil)
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
@@ -111,7 +111,7 @@ func (c nodesService) Poll(
 // nil, and the poll keeps waiting. Once the poll's wait time has run out (`due` is true), it always
 // returns a reply.
 func (c nodesService) pollReply(
-	s *state.State, node string, req *choirv1.PollRequest, due bool,
+	ctx context.Context, s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
 	reply := &choirv1.PollReply{Releases: newerReleases(s, node, req.Versions, req.Protocol),
 		Over: req.Working != nil && isClosedTo(s, attempt.Of(req.Working.Key), node)}
@@ -122,7 +122,7 @@ func (c nodesService) pollReply(
 	roster := len(reply.Roster) > 0
 	reply.Orders = orderSummary(s.Orders, node, s.Speaks())
 	orders := reply.Orders.GetLast() > req.LastOrder
-	if reply.Task, err = c.taskFor(s, node, req); err != nil {
+	if reply.Task, err = c.taskFor(ctx, s, node, req); err != nil {
 		return nil, err
 	}
 	if reply.Task == nil && len(reply.Releases) == 0 && !reply.Over && !roster && !orders && !due {
@@ -256,12 +256,12 @@ func newerReleases(
 // taskFor returns the task to send in a poll response. It returns nil if there is no task, or if
 // the node is outside its training hours, shutting down or already working.
 func (c nodesService) taskFor(
-	s *state.State, node string, req *choirv1.PollRequest,
+	ctx context.Context, s *state.State, node string, req *choirv1.PollRequest,
 ) (*choirv1.Task, error) {
 	if req.Resting || req.Leaving || req.Working != nil {
 		return nil, nil
 	}
-	return c.task(s, node, req.Protocol, append(req.Finished, req.Done))
+	return c.task(ctx, s, node, req.Protocol, append(req.Finished, req.Done))
 }
 
 // task returns the node's next task, or nil if there is none. An open round is a task for the node
@@ -274,7 +274,7 @@ func (c nodesService) taskFor(
 // If several jobs have a task, the job that the node worked on least recently comes first. If the
 // node's protocol version is too old for a job, a decline is recorded on the node's behalf.
 func (c nodesService) task(
-	s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
+	ctx context.Context, s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
 ) (*choirv1.Task, error) {
 	for _, name := range leastRecentlyServed(s.Jobs, finished) {
 		j := s.Jobs[name]
@@ -287,13 +287,8 @@ func (c nodesService) task(
 			continue
 		}
 		t := rounds.TaskOf(s, j, r)
-		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
+		if err := c.rounds.CheckProtocol(ctx, s, j, speaks); err != nil {
 			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
-			continue
-		}
-		if t.Backtest && rounds.CannotHoldOut(speaks) { // it was invited before its version was known
-			c.presence.Declines.Note(s, node,
-				[]*choirv1.Decline{{Key: t.Key, Reason: "the node is too old for a backtest"}})
 			continue
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key)

@@ -3,7 +3,6 @@ package rounds
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
@@ -184,7 +182,7 @@ func requiredPresent(job *choirv1.JobSpec, seen int) int {
 // exclusionReason returns the reason why a node cannot be invited to a job even if it is online. It
 // returns nil if the node can be invited.
 func exclusionReason(job *choirv1.JobSpec, one presence.Status) *reasons.Reason {
-	if err := CheckProtocol(job, one.Protocol); err != nil {
+	if err := checkProtocol(job.Protocol, one.Protocol); err != nil {
 		return reasons.Plain(err.Error())
 	}
 	return one.Unfit
@@ -271,16 +269,5 @@ func (rs *Rounds) survey(
 		// nodes that were last seen long ago, so that they are not mistaken for such new nodes.
 		within = presence.Retention
 	}
-	return rs.presence.Survey(ctx, s, j.Name, within)
-}
-
-// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job.
-// Every job needs at least the floor. A node of unknown version has 0, and passes the check.
-func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
-	needs := max(spec.Protocol, protocol.Floor)
-	if speaks == 0 || speaks >= needs {
-		return nil
-	}
-	return fmt.Errorf("the node supports protocol version %d, but the job needs protocol version "+
-		"%d; upgrade choir on the node", speaks, needs)
+	return rs.Survey(ctx, s, j, within)
 }

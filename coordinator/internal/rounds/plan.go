@@ -1,7 +1,6 @@
 package rounds
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,9 +51,6 @@ func (rs *Rounds) plan(
 		}
 		waited := rs.Config.Now().Sub(began)
 		all := rs.survey(ctx, s, j, job)
-		if mustSkipBacktest(s, j, job, all) {
-			return nil, cmp.Or(rs.endBacktest(ctx, term, j), state.ErrStale)
-		}
 		open := &choirv1.OpenRound{Key: key, Kind: kind, Roster: s.Roster, Term: term,
 			Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round)}
 		var nodes selection

@@ -114,13 +114,18 @@ func (rs *Rounds) withRival(
 	return append(own, &choirv1.Variant{Name: state.VariantFloat32, Blob: served[:]}), nil
 }
 
+// facesRival reports whether the release gate applies to a job whose model already has a release.
+func facesRival(s *state.State, spec *choirv1.JobSpec) bool {
+	_, serves := s.Newest(spec.Model)
+	return serves && protocol.ReleaseGate.In(s.Speaks()) && !jobspec.IsQuery(spec) &&
+		jobspec.Publishes(spec)
+}
+
 // AnnounceGate returns what an operator should know about the release gate before a new job trains,
 // or "".
 func (rs *Rounds) AnnounceGate(ctx context.Context, spec *choirv1.JobSpec) (string, error) {
 	s := rs.Replica.State()
-	_, serves := s.Newest(spec.Model)
-	if !serves || !protocol.ReleaseGate.In(s.Speaks()) || jobspec.IsQuery(spec) ||
-		!jobspec.Publishes(spec) {
+	if !facesRival(s, spec) {
 		return "", nil
 	}
 	p, err := ParseJob(spec, &rs.Config)

@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 )
@@ -26,6 +25,8 @@ type rival struct {
 	incomparable string
 	// ignored is an input of the release that the job ignores, if any.
 	ignored string
+	// ownInputs is true if nodes evaluate the release with inputs that the job's schema lacks.
+	ownInputs bool
 }
 
 func (r rival) blob() state.Digest {
@@ -65,12 +66,8 @@ func (rs *Rounds) rivalOf(ctx context.Context, s *state.State, p *ParsedJob) (r 
 		return r, nil
 	}
 	r.incomparable = p.whyIncomparable(s, r.Release, m)
-	if r.incomparable == "" && j != nil && p.Schema != nil && p.Declared.NodesEvaluate &&
-		review.OwnInputs(p.Schema, m.Schema) != nil {
-		if name := olderNode(s, p.spec, rs.survey(ctx, s, j, p.spec), protocol.ReleaseGate); name != "" {
-			r.incomparable = "node " + name + " must be upgraded to evaluate it with its own inputs"
-		}
-	}
+	r.ownInputs = r.incomparable == "" && p.Schema != nil && p.Declared.NodesEvaluate &&
+		review.OwnInputs(p.Schema, m.Schema) != nil
 	return r, nil
 }
 
