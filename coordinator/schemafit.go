@@ -25,7 +25,8 @@ func (c *Coordinator) addSchemaFit(
 	if misfit == nil {
 		return
 	}
-	misfit.Baskets, misfit.Proposed = j.Declared().Family.UsesLog, proposed && refusal == ""
+	misfit.Baskets = j.Declared().Family.UsesLog
+	misfit.Proposed = proposed && refusal == ""
 	var table string
 	if reads, err := state.Reads(spec); err == nil {
 		table = reads.Table

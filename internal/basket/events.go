@@ -159,11 +159,13 @@ func (l *Log) removeEvents(s *schemas.Schema, row schemas.Row) {
 		return
 	}
 	id := l.visitFor(row, math.Inf(-1))
-	v, found := &x.visits[id], false
+	v := &x.visits[id]
+	found := false
 	for _, e := range events {
 		same := func(o event) bool { return o.time == e.time && o.item == e.item && o.kind == e.kind }
 		if at := slices.IndexFunc(v.events, same); at >= 0 {
-			v.events, found = slices.Delete(v.events, at, at+1), true
+			v.events = slices.Delete(v.events, at, at+1)
+			found = true
 			l.countEvent(e, v.visitor, -1)
 		}
 	}

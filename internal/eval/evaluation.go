@@ -191,3 +191,19 @@ func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	right.Lsh(right.Mul(right, big.NewInt(ppm)), 1)
 	return left.Cmp(right) <= 0
 }
+
+// EffectiveSampleSize returns the number of examples that determines the precision of the primary
+// metric. For an AUC, this is the number of examples in the rarer class (Birnbaum and Klose,
+// "Bounds for the variance of the Mann-Whitney statistic", 1957).
+//
+// The coordinators' replicated state depends on it, so a change needs a protocol feature.
+func (e *Evaluation) EffectiveSampleSize() int64 {
+	if len(e.Positives) == 0 {
+		return e.Examples
+	}
+	var positives int64
+	for _, n := range e.Positives {
+		positives += n
+	}
+	return min(positives, e.Examples-positives)
+}

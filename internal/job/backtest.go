@@ -25,6 +25,9 @@ type Backtest struct {
 	// whether the model beats the baseline: better, not_better or too_few_rows. Without it, the
 	// backtest raises no alert
 	Verdict string `yaml:"verdict"`
+	// true if the model is clearly worse than the baseline, which makes the alert critical. The
+	// verdict must then be not_better
+	Worse bool `yaml:"worse"`
 	// the model's average precision, for a rare boolean label
 	AveragePrecision float64 `yaml:"average_precision"`
 	// the baseline's average precision on the same rows
@@ -86,6 +89,7 @@ func (b Backtest) Message() (*choirv1.Backtest, error) {
 		return nil, nil
 	}
 	m := &choirv1.Backtest{Metric: b.Metric, Rows: b.Rows, From: string(b.From), Verdict: b.Verdict,
+		Worse:             b.Worse,
 		AveragePrecision:  toMillionths(b.AveragePrecision),
 		BaselinePrecision: toMillionths(b.BaselinePrecision)}
 	if err := CheckBacktest(m); err != nil {
@@ -117,6 +121,8 @@ func CheckBacktest(m *choirv1.Backtest) error {
 	case !slices.Contains([]string{"", "better", "not_better", "too_few_rows"}, m.Verdict):
 		return setting.Errorf("backtest.verdict",
 			" is %.40q; expected better, not_better or too_few_rows", m.Verdict)
+	case m.Worse && m.Verdict != "not_better":
+		return setting.Errorf("backtest.worse", " needs the verdict not_better")
 	case m.AveragePrecision < 0 || m.AveragePrecision > 1e6:
 		return setting.Errorf("backtest.average_precision", " must be between 0 and 1")
 	case m.BaselinePrecision < 0 || m.BaselinePrecision > 1e6:

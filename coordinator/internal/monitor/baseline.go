@@ -36,7 +36,7 @@ func (a *assessor) checkBaseline(v *modelView) {
 		return
 	}
 	// These sources are sums over nodes, so the alert can name none.
-	critical := standing.IsBelowOnASlice()
+	critical := h.IsWorse()
 	if r, ok := v.summedResult(h); ok && r.ClearlyWorse() {
 		critical = true
 		text = metricfmt.DescribeWorse(r, h.Where())

@@ -94,6 +94,11 @@ func TestClearlyWorseIsCritical(t *testing.T) {
 			w.State.Releases["buy"][1].Backtest = baseline.Backtest{Metric: "auc", Value: 300_000,
 				Baseline: 500_000, Rows: 800, Verdict: "not_better"}
 		}, "on 800 later rows (choir try): AUC 0.300", ""},
+		"small backtest": {func(w *world) {
+			w.validated(810_000, 900)
+			w.State.Releases["buy"][1].Backtest = baseline.Backtest{Metric: "auc", Value: 400_000,
+				Baseline: 500_000, Rows: 200, Verdict: "not_better", Worse: true}
+		}, "clearly worse than the best prediction without a model on 200 later rows", ""},
 		"masked": {func(w *world) {
 			protect(w.job, masked)
 			w.reportOnly(2, 1, .15)

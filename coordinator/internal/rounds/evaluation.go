@@ -101,8 +101,11 @@ func (rs *Rounds) evaluatePublic(
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	last, best := own[:n], own[n:]
-	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
+	last := own[:n]
+	best := own[n:]
+	cmd.Validation = p.spec.Validation
+	cmd.Round = j.Trained
+	cmd.Variants = last
 	if len(best) > 0 && p.better(best[0], last[0]) {
 		cmd.Round, cmd.Variants = j.Best.Round, best
 	}

@@ -75,7 +75,8 @@ func (j *Job) BacktestResult() *choirv1.Backtest {
 	}
 	return &choirv1.Backtest{Metric: c.Metric, Value: c.Model, Baseline: c.Baseline, Rows: e.Examples,
 		Verdict: c.Verdict, AveragePrecision: c.AveragePrecision, BaselinePrecision: c.BaselinePrecision,
-		OffsetRemoved: c.OffsetRemoved, OnNodes: true}
+		OffsetRemoved: c.OffsetRemoved, OnNodes: true,
+		Worse: reasonpb.Of(standing).Is(reasons.BelowBaseline)}
 }
 
 // EndBacktest returns the command with which the leader ends a job's backtest between two rounds.

@@ -71,6 +71,7 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.GateDecision.cause":  protocol.ReleaseGate,
 	"choir.v1.OpenRound.has_rival": protocol.ReleaseGate,
 	"choir.v1.RollBack.held":       protocol.ReleaseGate,
+	"choir.v1.Backtest.worse":      protocol.ReleaseGate,
 	"choir.v1.Scorecard.worse":     protocol.ReleaseGate,
 
 	"choir.v1.JobSpec.canary_percent":  protocol.Rollouts,

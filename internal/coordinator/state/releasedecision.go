@@ -123,21 +123,7 @@ func (j *Job) whyNotByReview(
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
 	before, after := served.counts(), own.counts()
 	return !labelTask.Figures()[0].Lower &&
-		!labelTask.Within(&before, &after, noiseTolerance(own.effectiveSampleSize()))
-}
-
-// effectiveSampleSize returns the number of examples that determines the precision of the primary
-// metric. For an AUC, this is the number of examples in the rarer class (Birnbaum and Klose,
-// "Bounds for the variance of the Mann-Whitney statistic", 1957).
-func (e *Evaluation) effectiveSampleSize() int64 {
-	if len(e.Positives) == 0 {
-		return e.Examples
-	}
-	var positives int64
-	for _, n := range e.Positives {
-		positives += n
-	}
-	return min(positives, e.Examples-positives)
+		!labelTask.Within(&before, &after, noiseTolerance(after.EffectiveSampleSize()))
 }
 
 // describeMissedMargin returns a phrase that explains that a new model's loss was not sufficiently

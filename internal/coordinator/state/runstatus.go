@@ -21,7 +21,8 @@ func (s *State) RunStatuses(j *Job, last uint32) (runs []*choirv1.RunStatus) {
 		r, planned := *record, uint64(0)
 		if r.Outcome == "" {
 			r.count(j)
-			r.Outcome, planned = j.Shown(), r.plannedRounds(j, spec)
+			r.Outcome = j.Shown()
+			planned = r.plannedRounds(j, spec)
 		}
 		out := &choirv1.RunStatus{Number: r.Number, TimeMs: cmp.Or(r.Usage.Started, r.Time),
 			Trial: r.Trial, FromAttempt: uint64(r.From), ToAttempt: uint64(r.To), FirstRound: r.FirstRound,
@@ -32,9 +33,14 @@ func (s *State) RunStatuses(j *Job, last uint32) (runs []*choirv1.RunStatus) {
 			model = Release{Label: m.Label, MadeUp: m.MadeUp,
 				Variants: []Variant{{Evaluation: m.Evaluation}}}
 		} else if made, ok := s.Release(spec.Model, r.Release); ok && r.Release > 0 {
-			model, out.Outcome, out.Release, out.Recalled = made, RunReleased, r.Release, made.Recalled > 0
+			model = made
+			out.Outcome = RunReleased
+			out.Release = r.Release
+			out.Recalled = made.Recalled > 0
 			if why := made.Withheld(); why != "" {
-				out.Outcome, out.Release, r.Why = RunHeld, 0, cmp.Or(made.WhyHeld(), reasons.Plain(why))
+				out.Outcome = RunHeld
+				out.Release = 0
+				r.Why = cmp.Or(made.WhyHeld(), reasons.Plain(why))
 			}
 		}
 		out.Reason, out.Cause = reasonpb.Encode(r.Why)

@@ -20,14 +20,18 @@ func belowBaseline(t task.Task, s Score) *reasons.Reason {
 		float64(base.Millionths)/1e6)
 }
 
-// belowBasketBaseline looks only at all cases together. A recommender that trails on one slice may
-// still be the best that the nodes can serve.
+// belowBasketBaseline names the first slice on which a recommender is clearly behind.
 func belowBasketBaseline(s Score) *reasons.Reason {
-	all := scorecard.SliceLeads(s.Examples, s.Sums)[0]
-	if all.Lead != scorecard.Behind {
+	leads := scorecard.SliceLeads(s.Examples, s.Sums)
+	if !leads.Decide().Worse {
 		return nil
 	}
-	return worseThan(all.Baseline.Phrase(), s.Log.Figures[0].Title, s.value(0), s.value(0)-all.Gain)
+	behind := leads.First(scorecard.Behind)
+	metric := s.Log.Figures[0].Title
+	if leads[0].Lead != scorecard.Behind {
+		metric += " on " + behind.Slice.Phrase
+	}
+	return worseThan(behind.Baseline.Phrase(), metric, behind.Served, behind.Served-behind.Gain)
 }
 
 func worseThan(baseline, metric string, own, base float64) *reasons.Reason {

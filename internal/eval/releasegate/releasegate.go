@@ -105,7 +105,7 @@ func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool)
 	}
 	gap := b.value(0) - a.value(0)
 	mean := (a.value(0) + b.value(0)) / 2
-	stdErr := eval.ProportionStdErr(mean, float64(a.independentRows()))
+	stdErr := eval.ProportionStdErr(mean, float64(a.EffectiveSampleSize()))
 	if gap > minGap*b.value(0) && (higherLoss || gap > unpairedZScore*stdErr) {
 		return 0, true
 	}
@@ -132,19 +132,6 @@ func lossIndex(t task.Task) int {
 func (s Score) isKnown() bool { return len(s.Values) > 0 && s.Values[0] != task.Unknown }
 
 func (s Score) value(metric int) float64 { return float64(s.Values[metric]) / 1e6 }
-
-// independentRows returns the number of rows that limits the precision of the primary metric. For an
-// AUC, it is that of the rarer class (Birnbaum and Klose 1957).
-func (s Score) independentRows() int64 {
-	if len(s.Positives) == 0 {
-		return s.Examples
-	}
-	var positives int64
-	for _, n := range s.Positives {
-		positives += n
-	}
-	return min(positives, s.Examples-positives)
-}
 
 func (s Score) unit() string {
 	if s.Log != nil {

@@ -27,6 +27,7 @@ type SliceLead struct {
 	Slice    Slice
 	Baseline *BasketBaseline
 	Cases    int64
+	Served   float64 // the recommender's NDCG@10
 	Gain     float64 // in NDCG@10
 	Lead     Lead
 
@@ -63,7 +64,7 @@ func LeadsOf(served []basket.Outcome) BasketLeads {
 
 // compareMeans tests the difference between two mean NDCG values on the same cases.
 func compareMeans(served, baseline float64, cases int64) SliceLead {
-	s := SliceLead{Cases: cases, Gain: served - baseline, Lead: Level}
+	s := SliceLead{Cases: cases, Served: served, Gain: served - baseline, Lead: Level}
 	if math.Abs(s.Gain) <= minBasketLead*min(served, baseline) {
 		return s
 	}
@@ -90,7 +91,8 @@ func (all BasketLeads) Of(key string) SliceLead {
 	return all[max(slices.IndexFunc(all, func(s SliceLead) bool { return s.Slice.Key == key }), 0)]
 }
 
-func (all BasketLeads) first(lead Lead) SliceLead {
+// First returns the first slice with the given lead, which must exist.
+func (all BasketLeads) First(lead Lead) SliceLead {
 	return all[slices.IndexFunc(all, func(s SliceLead) bool { return s.Lead == lead })]
 }
 
@@ -110,14 +112,14 @@ func (all BasketLeads) Reason(unit string) *reasons.Reason {
 	case d.Verdict == Better:
 		return nil
 	case d.Worse:
-		s := all.first(Behind)
+		s := all.First(Behind)
 		return reasons.New(reasons.BelowBaseline, s.Baseline.phrase, s.Slice.Phrase)
 	case d.Verdict == NotBetter:
 		return reasons.New(reasons.AtBaseline, all[0].Baseline.phrase, format.Count(size.Groups, unit))
 	case size.Shortage() != nil:
 		return size.Shortage()
 	}
-	s := all.first(Undecided)
+	s := all.First(Undecided)
 	count := format.Count(s.Cases, unit)
 	if s.Cases < size.Groups {
 		count += " for " + s.Slice.Phrase

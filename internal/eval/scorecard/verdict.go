@@ -14,7 +14,7 @@ const (
 )
 
 // Lead is the result of a significance test of a model against its strongest baseline. The test
-// depends on what is known of the rows: see Gain.Lead, SliceLeads and LiveMessage.
+// depends on what is known of the rows: see LeadOnTest, SliceLeads and LiveMessage.
 type Lead int
 
 // The values of Lead.

@@ -63,6 +63,30 @@ func (r Result) worse(z, stdErr float64, n int64) bool {
 		Worse(z, eval.MinEffect{Absolute: max(worseBy*r.Baseline, minShareGap)})
 }
 
+// LeadOnTest compares a model with its baseline on test rows, given its gain in the primary metric.
+// The model is Behind only by the margins of the release gate.
+func LeadOnTest(own, base Metrics, g *Gain, size Size) Lead {
+	lead := g.Lead()
+	if lead == Ahead {
+		return lead
+	}
+	if lead == Behind {
+		r := Result{Metric: own.Figures[0].Key, Model: own.Primary(), Baseline: base.Primary()}
+		stdErr := (*g.High - g.Value) / eval.StudentCritical(Confidence, float64(size.Groups-1))
+		if r.worse(GateZScore, stdErr, size.Groups) {
+			return Behind
+		}
+		lead = Level
+	}
+	// A classifier that guesses is no less accurate than its baseline, but may be sure of its guesses.
+	loss := Result{Metric: CrossEntropy, Model: own.Value(CrossEntropy),
+		Baseline: base.Value(CrossEntropy), Weight: float64(size.RareGroups)}
+	if size.Classifies && loss.WorseBy(GateZScore) {
+		return Behind
+	}
+	return lead
+}
+
 // ClearlyWorse is Result.ClearlyWorse for a card with variances. The arguments are as for Message.
 func (c Card) ClearlyWorse(kind schemas.Kind, rareClasses bool) bool {
 	return c.WorseBy(worseZScore, kind, rareClasses)

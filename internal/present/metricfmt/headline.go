@@ -33,6 +33,7 @@ type Headline struct {
 
 	title, where string // such as "AUC" and "on public rows"
 	reason, fix  string // the fix is empty unless the verdict calls for a warning
+	worse        bool   // whether the reason says that the model is clearly worse
 }
 
 // pickHeadline chooses among a model's results, which are in order of preference. It takes the
@@ -64,7 +65,13 @@ func cardResult(c *choirv1.Scorecard, name, rows string) Headline {
 		AveragePrecision: float64(c.AveragePrecision) / 1e6, OffsetRemoved: c.OffsetRemoved,
 		BaselinePrecision: float64(c.BaselinePrecision) / 1e6, title: titleOf(c.Metric)}
 	if h.Verdict == scorecard.NotBetter {
-		h.reason, h.fix = reasons.New(reasons.AtBaseline, name, rows).String(), baselineFix
+		code := reasons.AtBaseline
+		if c.Worse {
+			code = reasons.BelowBaseline
+		}
+		h.worse = c.Worse
+		h.reason = reasons.New(code, name, rows).String()
+		h.fix = baselineFix
 	}
 	return h
 }
@@ -144,10 +151,14 @@ func backtestResult(t *choirv1.Backtest, log *scorecard.Log) Headline {
 	}
 	h := cardResult(&choirv1.Scorecard{Metric: t.Metric, Model: t.Value, Baseline: t.Baseline,
 		Verdict: t.Verdict, AveragePrecision: t.AveragePrecision, OffsetRemoved: t.OffsetRemoved,
-		BaselinePrecision: t.BaselinePrecision}, "the best prediction without a model", rows)
+		BaselinePrecision: t.BaselinePrecision, Worse: t.Worse},
+		"the best prediction without a model", rows)
 	h.Source, h.where = "backtest", "on "+rows
 	if log != nil && h.fix != "" {
-		h.fix = log.AtBaselineFix
+		h.fix = log.Fix(h.worse)
+		if h.worse { // the backtest's numbers are those of all cases, on which it may be ahead
+			h.reason += ", on at least one slice"
+		}
 	} else if log == nil && h.Verdict == unknown {
 		h.where += ", possibly without personalisation"
 	}
@@ -195,6 +206,9 @@ func (h *Headline) String() string {
 	}
 	return text
 }
+
+// IsWorse reports whether the verdict is that the model is clearly worse than its baseline.
+func (h *Headline) IsWorse() bool { return h.worse }
 
 // LacksRows reports whether the result rests on so few rows that it calls for a warning.
 func (h *Headline) LacksRows() bool { return h.Verdict == scorecard.TooFewRows && h.fix != "" }

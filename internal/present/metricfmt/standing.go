@@ -21,7 +21,7 @@ type Standing struct {
 	Headline *Headline `json:"headline,omitempty"`
 
 	details []string
-	below   bool // whether a baseline clearly leads on a slice of the validation baskets
+	below   bool // whether a baseline clearly leads on the validation rows, or on a slice of them
 }
 
 // baselineView is the comparison on validation rows.
@@ -146,6 +146,7 @@ func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
 	}
 	h.Source, h.where = "validation", "on "+rows
 	h.Verdict, h.reason, h.fix = scorecard.Verdict(b.Verdict), b.Reason, b.fix
+	h.worse = s.below
 	return h
 }
 
@@ -183,12 +184,6 @@ func (s Standing) Warning() (text, fix string) {
 		return "", ""
 	}
 	return s.Headline.reason, s.Headline.fix
-}
-
-// IsBelowOnASlice reports whether Warning says that a recommender is clearly worse than a baseline
-// on its validation rows.
-func (s Standing) IsBelowOnASlice() bool {
-	return s.below && s.Headline.VerdictSource == "validation"
 }
 
 // Details returns the results from all sources, with their baselines.

@@ -6855,6 +6855,7 @@ type Backtest struct {
 	BaselinePrecision int64  `protobuf:"varint,8,opt,name=baseline_precision,json=baselinePrecision,proto3" json:"baseline_precision,omitempty"`
 	OffsetRemoved     bool   `protobuf:"varint,18,opt,name=offset_removed,json=offsetRemoved,proto3" json:"offset_removed,omitempty"`
 	OnNodes           bool   `protobuf:"varint,19,opt,name=on_nodes,json=onNodes,proto3" json:"on_nodes,omitempty"` // true if the job measured it on its nodes
+	Worse             bool   `protobuf:"varint,20,opt,name=worse,proto3" json:"worse,omitempty"`                    // true if the model is clearly worse than the baseline
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -6955,6 +6956,13 @@ func (x *Backtest) GetOffsetRemoved() bool {
 func (x *Backtest) GetOnNodes() bool {
 	if x != nil {
 		return x.OnNodes
+	}
+	return false
+}
+
+func (x *Backtest) GetWorse() bool {
+	if x != nil {
+		return x.Worse
 	}
 	return false
 }
@@ -22118,7 +22126,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tscorecard\x18\t \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\x12\x14\n" +
 	"\x05first\x18\n" +
 	" \x01(\bR\x05first\x12\x16\n" +
-	"\x06totals\x18\v \x01(\bR\x06totals\"\xb4\x02\n" +
+	"\x06totals\x18\v \x01(\bR\x06totals\"\xca\x02\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
@@ -22129,7 +22137,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
 	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\x12%\n" +
 	"\x0eoffset_removed\x18\x12 \x01(\bR\roffsetRemoved\x12\x19\n" +
-	"\bon_nodes\x18\x13 \x01(\bR\aonNodes\"f\n" +
+	"\bon_nodes\x18\x13 \x01(\bR\aonNodes\x12\x14\n" +
+	"\x05worse\x18\x14 \x01(\bR\x05worse\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +

@@ -42,8 +42,13 @@ func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
 			t.Errorf("%q: backtest %v, or another specification", keys, with.Backtest)
 		}
 	}
+	worse, err := read(strings.Replace(backtest, "better", "not_better, worse: true", 1))
+	if err != nil || !worse.Backtest.Worse {
+		t.Errorf("a backtest that is worse: %v", err)
+	}
 	for good, bad := range map[string]string{"auc": "A B", "0.861": ".nan", "812": "0",
-		"2026-05-01": "May", "better": "good", "0.4": "4", "0.02": "-1"} {
+		"2026-05-01": "May", "better": "good", "0.4": "4",
+		"0.5": "0.5, worse: true", "0.02": "-1"} {
 		_, err := read(strings.Replace(backtest, good, bad, 1))
 		if err == nil || !strings.Contains(err.Error(), "job.yaml:3: backtest") {
 			t.Errorf("%s: %v", bad, err)

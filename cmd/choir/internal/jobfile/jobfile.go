@@ -172,7 +172,8 @@ func newSubmission(
 		if err := rowsfile.CheckLabelListed(table); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		s.schema, s.TableSettings = table.WithoutKeys(), tablespec.Of(table).Encode()
+		s.schema = table.WithoutKeys()
+		s.TableSettings = tablespec.Of(table).Encode()
 		s.schema, s.Encoders, err = encoderloader.Resolve(ctx, &cli.Terminal{Err: stderr}, s.schema,
 			filepath.Dir(s.SchemaFile))
 		if err != nil {

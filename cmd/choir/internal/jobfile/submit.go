@@ -32,6 +32,11 @@ func (s *Submission) Submit(
 	if err := s.checkResults(nil); err != nil {
 		return err
 	}
+	if s.Backtest.GetWorse() {
+		if err := f.Require(ctx, protocol.ReleaseGate, "the key backtest.worse"); err != nil {
+			return err
+		}
+	}
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package localnode
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -9,12 +10,32 @@ import (
 	"choir.example/node"
 )
 
-// AwaitUp waits for `choir up` to finish starting. It does so only when run inside a directory that
-// `choir up` uses. A script can thus start `choir up` in the background and request predictions
-// immediately.
+// UpFolder returns the choir up directory of the selected node, or "" if there is none. choir up
+// need not have created the node or the context yet.
+func (n Flag) UpFolder() upfolder.Folder {
+	var dir, name string // the selected directory, and its name in a choir up directory
+	switch {
+	case n.Config != "" && n.Node == "":
+		dir = filepath.Dir(n.Config)
+		name = "nodes"
+	case n.Context != "":
+		dir = n.Context
+		name = "context"
+	default:
+		return upfolder.Nearest()
+	}
+	folder := upfolder.Enclosing(dir)
+	if abs, _ := filepath.Abs(dir); abs != folder.Path(name) {
+		return ""
+	}
+	return folder
+}
+
+// AwaitUp waits for `choir up` to finish starting in the selected node's directory, if it has one. A
+// script can thus start `choir up` in the background and request predictions immediately.
 func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
-	folder := upfolder.Nearest()
-	if folder == "" || n.Context != "" || n.Config != "" && n.Node == "" {
+	folder := n.UpFolder()
+	if folder == "" {
 		return nil
 	}
 	err := folder.Await(ctx, t.Err, func() bool {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -114,8 +113,11 @@ func (f Folder) Await(ctx context.Context, stderr io.Writer, runsSeparately func
 
 // Nearest returns the working directory or its nearest ancestor that contains a shops.yaml, whether
 // or not choir up has run there. It returns "" if there is none.
-func Nearest() Folder {
-	dir, err := os.Getwd()
+func Nearest() Folder { return Enclosing(".") }
+
+// Enclosing is like Nearest, but starts at the given directory, which need not exist.
+func Enclosing(dir string) Folder {
+	dir, err := filepath.Abs(dir)
 	for err == nil {
 		if list := filepath.Join(dir, shopsfile.Name); exists(list) && isOwnedByUser(list) {
 			return Folder(dir)

@@ -352,7 +352,8 @@ func (o *predictionWriter) withoutRefused(b batch, a scoring.Predictions) []task
 	for _, output := range a.Outputs {
 		kept = append(kept, task.Tensor{Name: output.Name, Width: output.Width})
 	}
-	left, scored := slices.Clone(a.Outputs), 0
+	left := slices.Clone(a.Outputs)
+	scored := 0
 	for i := range b.rows {
 		if b.rows[i].Error != "" {
 			continue

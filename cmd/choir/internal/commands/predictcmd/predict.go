@@ -107,7 +107,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.checkEventFlags(); err != nil {
 		return err
 	}
-	if !c.isModelFile() && c.URL == "" {
+	if !c.isModelFile() {
 		if err := c.awaitUp(ctx, t); err != nil {
 			return err
 		}

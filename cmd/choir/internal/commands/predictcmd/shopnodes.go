@@ -1,9 +1,12 @@
 package predictcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/usererr"
 )
 
@@ -20,6 +24,10 @@ func (c *Command) ChooseNode(*cli.Terminal) error { return nil }
 
 // awaitUp waits for choir up to finish starting. With --wait, it also waits for it to be launched.
 func (c *Command) awaitUp(ctx context.Context, t *cli.Terminal) error {
+	if c.URL != "" {
+		c.awaitUpAtURL(ctx, t)
+		return nil
+	}
 	start := time.Now()
 	for {
 		err := c.AwaitUp(ctx, t) // fails only after a few seconds
@@ -27,6 +35,28 @@ func (c *Command) awaitUp(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 	}
+}
+
+// awaitUpAtURL waits for the choir up that may run the node at --url. That is the one whose directory
+// holds the token file, the configuration or the context, or else the working directory.
+func (c *Command) awaitUpAtURL(ctx context.Context, t *cli.Terminal) {
+	folder := c.UpFolder()
+	if c.Token != "" {
+		folder = cmp.Or(upfolder.Enclosing(filepath.Dir(c.Token)), folder)
+	}
+	if folder == "" {
+		return
+	}
+	responds := func() bool {
+		node, err := c.newClient()
+		if err != nil {
+			return !errors.Is(err, os.ErrNotExist) // choir up may still write the token file
+		}
+		_, err = node.models(ctx)
+		return !errors.As(err, new(*unreachableError))
+	}
+	// The URL may belong to another node, so the request itself reports a failure.
+	_ = folder.Await(ctx, t.Err, responds)
 }
 
 // shopScorer returns a node's scorer for a data file. It has a router if the shops have a column.
@@ -37,18 +67,21 @@ func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) 
 	if listed := c.Combined(path); listed != nil && len(c.ServingShops()) > 0 {
 		return c.allShopsScorer(ctx, t, listed)
 	}
-	// The file belongs to one shop. If each shop has its own file, the first shop is the default,
-	// except for a model with history. Otherwise a flag or the file's name must select the shop.
-	if c.Combined("") == nil {
-		s, err := c.nodeScorer(ctx, t)
-		if err != nil || s.Schema.History == nil {
-			_ = c.Flag.ChooseNode(t) // only names the default node, and cannot fail
-		}
-		if err != nil {
-			return nil, err
-		}
+	// The file belongs to one shop, which a flag or the file's name selects.
+	unnamed := c.ChooseNodeFor(t, path)
+	if unnamed == nil {
+		return c.oneShopScorer(ctx, t)
 	}
-	if err := c.ChooseNodeFor(t, path); err != nil {
+	if c.Combined("") != nil {
+		return nil, unnamed
+	}
+	// If each shop has its own file, the first shop is the default, unless the model reads a shop's rows.
+	s, err := c.nodeScorer(ctx, t)
+	if err == nil && needsShopRows(s.Schema) {
+		return nil, unnamed
+	}
+	_ = c.Flag.ChooseNode(t) // only names the default node, and cannot fail
+	if err != nil {
 		return nil, err
 	}
 	return c.oneShopScorer(ctx, t)

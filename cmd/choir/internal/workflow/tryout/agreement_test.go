@@ -11,11 +11,24 @@ import (
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/model/task"
 	"choir.example/simulate/dataset"
 )
+
+// clearlyWorse stands for the verdict NotBetter with Decision.Worse.
+const clearlyWorse scorecard.Verdict = "worse"
+
+// isHeld reports whether the release gate would hold a first release.
+func isHeld(r state.Release) bool {
+	e := r.Variants[0].Evaluation
+	own := releasegate.Score{Values: e.Figures(r.Task()), Baseline: e.Baseline, Log: r.Log()}
+	own.Examples = e.Examples
+	own.Sums = e.Sums
+	return releasegate.Check(r.Task(), own, nil) != nil
+}
 
 // wantEverywhere checks one shop's result of try, its backtest, and the status of a release that
 // was evaluated on the same rows. onNode is the verdict of the node's own status.
@@ -23,6 +36,10 @@ func wantEverywhere(
 	t *testing.T, want scorecard.Verdict, r *Result, release state.Release, onNode scorecard.Verdict,
 ) {
 	t.Helper()
+	worse := want == clearlyWorse
+	if worse {
+		want = scorecard.NotBetter
+	}
 	r.OneShop = true
 	r.Split.Newest = true
 	printed := scorecard.NotBetter
@@ -43,6 +60,16 @@ func wantEverywhere(
 	if key := string(r.BacktestKey()); !strings.Contains(key, fmt.Sprintf("verdict: %q", want)) {
 		t.Errorf("want %s in %s", want, key)
 	}
+	for caller, got := range map[string]bool{
+		"try's headline": strings.Contains(r.Headline(), "worse"),
+		"the backtest":   strings.Contains(string(r.BacktestKey()), "worse: true"),
+		"status":         status.Headline.IsWorse(),
+		"the gate":       isHeld(release),
+	} {
+		if got != worse {
+			t.Errorf("%s says worse: %v, want %v", caller, got, worse)
+		}
+	}
 	if (r.Outcome == tooFewRows) != (want == scorecard.TooFewRows) {
 		t.Errorf("the outcome is %s, but the verdict is %s", r.Outcome, want)
 	}
@@ -60,7 +87,8 @@ func TestCallersAgreeOnTheSameBaskets(t *testing.T) {
 		"beats only popularity":   {400, .3, .1, scorecard.NotBetter},
 		"just below buy-again":    {400, .294, .1, scorecard.NotBetter},
 		"significant, but tiny":   {4000, .31, .105, scorecard.NotBetter},
-		"behind on whole baskets": {400, .2, .2, scorecard.NotBetter},
+		"behind on whole baskets": {400, .2, .2, clearlyWorse},
+		"behind on new items":     {400, .4, .02, clearlyWorse},
 		"a lead needs more rows":  {60, .3, .12, scorecard.TooFewRows},
 		"too few baskets":         {49, .9, .9, scorecard.TooFewRows},
 	} {
@@ -81,7 +109,8 @@ func TestCallersAgreeOnTheSameBaskets(t *testing.T) {
 				r.compareBaskets(b)
 				sum := basket.Sum(served)
 				release := state.Release{Label: kind, Variants: []state.Variant{{
-					Evaluation: state.Evaluation{Nodes: 1, Examples: sum.Examples, Sums: sum.Sums}}}}
+					Evaluation: state.Evaluation{Nodes: 1, Examples: sum.Examples, Sums: sum.Sums,
+						Values: task.Values(scorecard.LogOfKind(kind).Task(), &sum)}}}}
 				wantEverywhere(t, c.want, r, release, metricfmt.BasketsOf(sum.Examples, sum.Sums).Verdict)
 			})
 		}
@@ -95,14 +124,16 @@ func TestCallersAgreeOnTheSameRows(t *testing.T) {
 		slope, noise                   float64
 		want                           scorecard.Verdict
 	}{
-		"learns":           {400, 1, 2, 4, .3, scorecard.Better},
-		"guesses":          {400, 1, 2, 4, 1, scorecard.NotBetter},
-		"is reversed":      {400, 1, 2, -4, .3, scorecard.NotBetter},
-		"49 rows":          {49, 1, 2, 4, 0, scorecard.TooFewRows},
-		"50 rows":          {50, 1, 2, 4, 0, scorecard.Better},
-		"40 groups":        {400, 10, 2, 4, 0, scorecard.TooFewRows},
-		"9 positive rows":  {360, 1, 40, 4, 0, scorecard.TooFewRows},
-		"10 positive rows": {400, 1, 40, 4, 0, scorecard.Better},
+		"learns":             {400, 1, 2, 4, .3, scorecard.Better},
+		"guesses":            {400, 1, 2, .4, 1, scorecard.NotBetter},
+		"is sure of guesses": {400, 1, 2, 16, 1, clearlyWorse},
+		"is a little behind": {8000, 1, 2, -.4, .97, scorecard.NotBetter},
+		"is reversed":        {400, 1, 2, -4, .3, clearlyWorse},
+		"49 rows":            {49, 1, 2, 4, 0, scorecard.TooFewRows},
+		"50 rows":            {50, 1, 2, 4, 0, scorecard.Better},
+		"40 groups":          {400, 10, 2, 4, 0, scorecard.TooFewRows},
+		"9 positive rows":    {360, 1, 40, 4, 0, scorecard.TooFewRows},
+		"10 positive rows":   {400, 1, 40, 4, 0, scorecard.Better},
 	} {
 		t.Run(name, func(t *testing.T) {
 			schema, err := schemas.ParseSchema([]byte(`{"name":"t","unit":"row","label":"y","columns":[
@@ -165,7 +196,7 @@ func TestCallersAgreeOnTheSameRows(t *testing.T) {
 			}
 			onNode := sheet.Card().Message(schemas.Boolean, false, size.Size()).Verdict
 			wantEverywhere(t, c.want, r, release, scorecard.Verdict(onNode))
-			if stored.Scorecard.Verdict != string(c.want) {
+			if stored.Scorecard.Verdict != string(r.AgainstBaseline) {
 				t.Errorf("the release stores %q", stored.Scorecard.Verdict)
 			}
 		})

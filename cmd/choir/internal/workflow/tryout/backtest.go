@@ -23,7 +23,7 @@ func (r *Result) BacktestKey() []byte {
 	if _, err := time.Parse(time.DateOnly, day); err == nil {
 		from = fmt.Sprintf(", from: %q", day)
 	}
-	rows, precision := r.Rows.Test, ""
+	rows := r.Rows.Test
 	comment := `# Result of choir try on later rows, as nodes serve the model. choir status shows
 # it for the first release until it has live metrics, unless the schema's label or inputs change.
 `
@@ -32,12 +32,16 @@ func (r *Result) BacktestKey() []byte {
 		comment += fmt.Sprintf("# Each %s counts as one row. The baseline is %s.\n", r.Log().Unit,
 			r.Slices[0].Baseline)
 	}
+	optional := ""
+	if r.worse {
+		optional = ", worse: true"
+	}
 	if share := r.Baseline.Value(scorecard.AveragePrecision); scorecard.IsRare(share) {
-		precision = fmt.Sprintf(", average_precision: %f, baseline_precision: %f",
+		optional += fmt.Sprintf(", average_precision: %f, baseline_precision: %f",
 			served.Value(scorecard.AveragePrecision), share)
 	}
 	const key = "backtest: {metric: %q, value: %f, baseline: %f, rows: %d%s, inputs: %q, " +
 		"verdict: %q%s}\n"
 	return fmt.Appendf([]byte(comment), key, r.Metric, value, baseline, rows, from, r.inputsDigest,
-		r.AgainstBaseline, precision)
+		r.AgainstBaseline, optional)
 }

@@ -72,7 +72,9 @@ func markEntities(s *schemas.Schema, records []*record) {
 // If they are over three quarters of the older records, it keeps them and sets t.NoGap.
 func (t *Split) leaveGap(s *schemas.Schema, shards []shard, cuts []float64) []shard {
 	horizon, step := schemas.HorizonAndStep(s.History)
-	age, kept, older := holdout.LabelAge(s, horizon, step), slices.Clone(shards), 0
+	age := holdout.LabelAge(s, horizon, step)
+	kept := slices.Clone(shards)
+	older := 0
 	for i, h := range shards {
 		known := unixSeconds(cuts[i]) - age
 		kept[i].records = nil

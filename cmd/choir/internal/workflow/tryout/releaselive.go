@@ -62,7 +62,8 @@ func (r *Result) concludeFromRecord(schema *schemas.Schema, live livequality.Rec
 	}
 	r.Release.Recorded, r.Release.localRows = true, live.OverLocal.Rows
 	r.Metric, r.Rows.Test = both[k].Key, int(live.Served.Rows)
-	r.AgainstBaseline, r.Release.recordedBaseline = live.Headline.Verdict, live.Headline.BaselineName
+	r.setDecision(scorecard.Decision{Verdict: live.Headline.Verdict, Worse: live.Headline.Worse})
+	r.Release.recordedBaseline = live.Headline.BaselineName
 	localWins := r.Gain.ClearlyBelow() && r.BestLocal.Advantage(r.Baseline) > 0
 	r.Outcome = r.outcome(r.AgainstBaseline == scorecard.Better)
 	switch {

@@ -65,6 +65,8 @@ func (r *Result) oneShopHeadline() string {
 		return "There are too few test rows to compare the model with the baseline"
 	case r.Slices != nil && r.slicesThat((*Slice).losesToBaseline) != "":
 		return "The model is worse than the baseline " + r.slicesThat((*Slice).losesToBaseline)
+	case r.worse:
+		return "The model is clearly worse than the baseline"
 	case r.AgainstBaseline == scorecard.NotBetter:
 		return "The model is not clearly better than the baseline"
 	case r.Slices == nil:

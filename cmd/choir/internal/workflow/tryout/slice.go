@@ -102,7 +102,7 @@ func (r *Result) compareBaskets(t *basketTrial) {
 	r.Metric, r.Gain, r.GainOverBaseline = r.task.Figures()[0].Key, whole.Gain, whole.GainOverBaseline
 	r.Baseline = scorecard.CombineBaskets(whole.baseline(alone))
 	r.BestLocal = scorecard.CombineBaskets(whole.bestLocal(alone))
-	r.AgainstBaseline = leads.Decide().Verdict
+	r.setDecision(leads.Decide())
 	if r.AgainstBaseline == scorecard.TooFewRows {
 		r.shortage = leads.Reason(log.Unit)
 	}

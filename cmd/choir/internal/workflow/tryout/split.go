@@ -168,7 +168,8 @@ func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) 
 	if 2*len(all) < rows {
 		return nil
 	}
-	common, spanning, dividing := holdout.Cutoff(all, cal.zone), 0, 0
+	common := holdout.Cutoff(all, cal.zone)
+	var spanning, dividing int
 	for _, times := range each {
 		own := holdout.Cutoff(times, cal.zone)
 		cuts = append(cuts, own)

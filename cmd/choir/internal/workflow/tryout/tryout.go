@@ -107,6 +107,7 @@ type Result struct {
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
 	// AgainstBaseline is the verdict of scorecard.Decide, like that of a replay or a release.
 	AgainstBaseline scorecard.Verdict `json:"against_baseline"`
+	worse           bool              // see scorecard.Decision
 	shortage        *reasons.Reason   // why the verdict is TooFewRows, if a count of rows explains it
 	// Slices is set only for a schema with baskets. The first slice has all evaluated baskets.
 	Slices []*Slice `json:"slices,omitempty"`

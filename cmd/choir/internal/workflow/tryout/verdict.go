@@ -57,14 +57,20 @@ func (r *Result) conclude(f *fleet, alone localModels, trivial []scorecard.Score
 	}
 	r.Gain = best.gain(nodes, best.servedScores, alone.perNode)
 	r.GainOverBaseline = best.gain(nodes, best.servedScores, trivial)
-	r.AgainstBaseline = scorecard.Decide(size, r.GainOverBaseline.Lead()).Verdict
+	lead := scorecard.LeadOnTest(best.Federated, r.Baseline, r.GainOverBaseline, size)
+	r.setDecision(scorecard.Decide(size, lead))
 	r.shortage = size.Shortage()
 	if r.Split.NoGap { // the models have seen labels that are not known yet at prediction time
-		r.AgainstBaseline = scorecard.TooFewRows
+		r.setDecision(scorecard.Decision{Verdict: scorecard.TooFewRows})
 	}
 	r.Outcome = r.outcome(useful)
 	r.lacksNodeColumn = r.Release == nil && !hasNodeColumn(f) &&
 		best.gain(nodes, best.servedScores, best.sharedScores).ClearlyAbove()
+}
+
+func (r *Result) setDecision(d scorecard.Decision) {
+	r.AgainstBaseline = d.Verdict
+	r.worse = d.Worse
 }
 
 // explain finds the inputs that the best model relies on.
@@ -174,7 +180,8 @@ func (r *Result) Headline() string {
 
 // shortageReason says how many test rows a verdict needs.
 func (r *Result) shortageReason() string {
-	have, need := r.shortage.Args[0], r.shortage.Args[1] // see reasons.TooFewEvaluated
+	have := r.shortage.Args[0] // see reasons.TooFewEvaluated
+	need := r.shortage.Args[1]
 	return fmt.Sprintf("The test has %v, but a verdict needs %v. Try again with more rows.",
 		have, need)
 }
@@ -235,7 +242,9 @@ func (r *Result) Reason() string {
 	case r.Outcome == inconclusive:
 		reason += " " + more + " would narrow the interval."
 	}
-	if r.AgainstBaseline == scorecard.NotBetter {
+	if r.worse {
+		reason += " The federated model is clearly worse than the baseline."
+	} else if r.AgainstBaseline == scorecard.NotBetter {
 		reason += " The federated model is not clearly better than the baseline."
 	}
 	return reason
