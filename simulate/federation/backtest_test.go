@@ -3,11 +3,13 @@ package federation
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
@@ -112,6 +114,34 @@ func TestAFirstRunMakesItsOwnBacktest(t *testing.T) {
 			}, withoutHistory)
 		})
 	}
+}
+
+// The loss rises with the amount, except in the newest fifth of the days.
+func TestABacktestCanBeClearlyWorse(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		for _, name := range s.Nodes() {
+			csv := bytes.NewBufferString(paymentHeader)
+			for i := range 1000 {
+				age := 50 - i/20
+				amount := s.rng.Float64()
+				loss := 50 * amount
+				if age <= 10 {
+					loss = 50 - loss
+				}
+				fmt.Fprintf(csv, "buyer-%d,till,%s,%.3f,%.3f\n", i%20, daysAgo(age), amount, loss)
+			}
+			s.importText(name, csv.String())
+		}
+		// A recurring job would notice the drift, and replace its first release at once.
+		s.submitWithBacktest(impersonal, treesOf(20), func(d *job.Description) { d.Every = 0 })
+		standing := metricfmt.StandingOf(s.firstRelease().Standing)
+		text, _ := standing.Warning()
+		if !standing.Headline.IsWorse() || !strings.Contains(text, "clearly worse") ||
+			standing.Headline.Source != "backtest" {
+			t.Errorf("%q", standing.Lines())
+		}
+	}, withoutHistory)
 }
 
 func TestABacktestSurvivesRestarts(t *testing.T) {
