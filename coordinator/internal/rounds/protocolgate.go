@@ -33,7 +33,9 @@ func (rs *Rounds) Survey(
 }
 
 // CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job.
-func (rs *Rounds) CheckProtocol(ctx context.Context, s *state.State, j *state.Job, speaks uint32) error {
+func (rs *Rounds) CheckProtocol(
+	ctx context.Context, s *state.State, j *state.Job, speaks uint32,
+) error {
 	if !isOutdated(speaks) {
 		return nil
 	}

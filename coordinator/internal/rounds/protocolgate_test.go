@@ -49,9 +49,9 @@ func TestABacktestLeavesOutAnOlderNode(t *testing.T) {
 					{"name":"y","kind":"boolean"}]}`)
 				reads, err := state.Reads(spec)
 				l.must(err)
-				l.commit(&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{
-					Spec: spec, TimeMs: time.Now().UnixMilli(), Prices: &choirv1.Prices{}, Reads: reads,
-					Backtests: backtests}}})
+				cmd := &choirv1.SubmitJob{Spec: spec, TimeMs: time.Now().UnixMilli(),
+					Prices: &choirv1.Prices{}, Reads: reads, Backtests: backtests}
+				l.commit(&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}})
 				l.lead()
 				l.pass(time.Second)
 				l.wantGate(testJob, backtests)
@@ -85,7 +85,9 @@ func TestARivalWithOtherInputsLeavesOutAnOlderNode(t *testing.T) {
 				schema.Columns[0].Name = input
 				spec.Schema = schema.Encode()
 				l.submit(spec)
-				l.tasks.Spawn(func(ctx context.Context) { l.RunJob(ctx, l.Replica.Term(), spec.Name) })
+				l.tasks.Spawn(func(ctx context.Context) {
+					l.RunJob(ctx, l.Replica.Term(), spec.Name)
+				})
 				l.pass(time.Second)
 				l.wantGate("second", input != "x")
 			})

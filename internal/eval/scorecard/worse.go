@@ -78,7 +78,7 @@ func LeadOnTest(own, base Metrics, g *Gain, size Size) Lead {
 		}
 		lead = Level
 	}
-	// A classifier that guesses is no less accurate than its baseline, but may be sure of its guesses.
+	// A classifier that guesses is as accurate as its baseline, but may be sure of its guesses.
 	loss := Result{Metric: CrossEntropy, Model: own.Value(CrossEntropy),
 		Baseline: base.Value(CrossEntropy), Weight: float64(size.RareGroups)}
 	if size.Classifies && loss.WorseBy(GateZScore) {

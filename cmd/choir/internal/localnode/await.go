@@ -31,8 +31,8 @@ func (n Flag) UpFolder() upfolder.Folder {
 	return folder
 }
 
-// AwaitUp waits for `choir up` to finish starting in the selected node's directory, if it has one. A
-// script can thus start `choir up` in the background and request predictions immediately.
+// AwaitUp waits for `choir up` to finish starting in the selected node's directory, if it has one.
+// A script can thus start `choir up` in the background and request predictions immediately.
 func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 	folder := n.UpFolder()
 	if folder == "" {

@@ -37,8 +37,8 @@ func (c *Command) awaitUp(ctx context.Context, t *cli.Terminal) error {
 	}
 }
 
-// awaitUpAtURL waits for the choir up that may run the node at --url. That is the one whose directory
-// holds the token file, the configuration or the context, or else the working directory.
+// awaitUpAtURL waits for the choir up that may run the node at --url. That is the one whose
+// directory holds the token file, the configuration or the context, or else the working directory.
 func (c *Command) awaitUpAtURL(ctx context.Context, t *cli.Terminal) {
 	folder := c.UpFolder()
 	if c.Token != "" {
@@ -75,7 +75,8 @@ func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) 
 	if c.Combined("") != nil {
 		return nil, unnamed
 	}
-	// If each shop has its own file, the first shop is the default, unless the model reads a shop's rows.
+	// If each shop has its own file, the first shop is the default, unless the model reads a
+	// shop's rows.
 	s, err := c.nodeScorer(ctx, t)
 	if err == nil && needsShopRows(s.Schema) {
 		return nil, unnamed
