@@ -127,21 +127,7 @@ func (j *Job) whyNotByReview(
 // statistics measure errors in different units, so their totals cannot be compared.
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
 	return !labelTask.Figures()[0].Lower &&
-		!within(labelTask, served, own, noiseTolerance(own.effectiveSampleSize()))
-}
-
-// effectiveSampleSize returns the number of examples that determines the precision of the primary
-// metric. For an AUC, this is the number of examples in the rarer class (Birnbaum and Klose,
-// "Bounds for the variance of the Mann-Whitney statistic", 1957).
-func (e *Evaluation) effectiveSampleSize() int64 {
-	if len(e.Positives) == 0 {
-		return e.Examples
-	}
-	var positives int64
-	for _, n := range e.Positives {
-		positives += n
-	}
-	return min(positives, e.Examples-positives)
+		!within(labelTask, served, own, noiseTolerance(new(own.counts()).EffectiveSampleSize()))
 }
 
 // describeMissedMargin returns a phrase that explains that a new model's loss was not sufficiently
