@@ -61,8 +61,11 @@ func TestAnotherSpellingOfIDsStopsAFile(t *testing.T) {
 				}
 				f.passes(text, one.refusal != "")
 			}
-			if got := f.named("t").FloatIDs(); (fmt.Sprint(got) == "[who]") == (name == "always integers") {
-				t.Errorf("the columns with ids such as 77.0 are %q", got)
+			want := map[string]string{"always integers": "{[] []}", "always floats": "{[who] []}",
+				"floats are confirmed once": "{[who] []}", "integers after floats": "{[who] [who]}",
+				"both in one file": "{[] [who]}"}[name]
+			if got := fmt.Sprint(f.named("t").Spellings()); got != want {
+				t.Errorf("the spellings are %s, want %s", got, want)
 			}
 		})
 	}

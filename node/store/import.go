@@ -116,8 +116,8 @@ func (s *Store) Complete(ctx context.Context, until time.Time) (matured int, err
 // previously imported into the table.
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
-// FloatIDs returns the columns in which imports have stored hashed ids that were written like 77.0.
-func (s *Store) FloatIDs() []string { return s.importer.FloatIDs() }
+// Spellings returns how imports have written the table's hashed ids.
+func (s *Store) Spellings() schemas.Spellings { return s.importer.Spellings() }
 
 // SetDialect stores the format options (CSV dialect, number format and date format) of the table's
 // files. An import normally stores the options of the file that it reads. That is wrong if the file

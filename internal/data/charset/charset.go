@@ -3,6 +3,8 @@
 package charset
 
 import (
+	"strings"
+
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 
@@ -12,6 +14,9 @@ import (
 // Name returns the name under which tables save an encoding, such as shift_jis for "SJIS". It
 // returns "" if the label names no encoding.
 func Name(label string) string {
+	if strings.EqualFold(label, "cp932") { // Python's name, which the standard lacks
+		label = "ms932"
+	}
 	e, err := htmlindex.Get(label)
 	if err != nil || e == encoding.Replacement { // a stand-in that decodes nothing
 		return ""

@@ -37,6 +37,7 @@ type Choices struct {
 
 	PublicValues []string // columns whose values may be listed however few customers have them
 	Pending      []string // the label's values whose outcome is not known yet, or None
+	Cancelled    []string // further statuses of order lines that are no sales, or None
 	Kind         []string // COLUMN=KIND for the columns whose kind the caller chooses
 }
 
@@ -87,6 +88,8 @@ func (ch *Choices) check(label, positive string) error {
 		return usererr.Usage("--history none excludes other entities and --horizon", "omit one of them")
 	case mixed(ch.Pending):
 		return usererr.Usage("--pending takes either values or none", "")
+	case mixed(ch.Cancelled):
+		return usererr.Usage("--cancelled takes either statuses or none", "")
 	case mixed(ch.Key), mixed(ch.Inherit):
 		return usererr.Usage("--key and --inherit take either columns or none", "")
 	}

@@ -51,7 +51,7 @@ func (f *forecast) cancelledColumn(d *Draft, one *sharedColumn) (c schemas.Colum
 		one.name == d.Schema.Label || one.all == f.when || !schemas.Readable(one.name) {
 		return c, false
 	}
-	if !p.asCancelled(d.Rows) {
+	if !p.asCancelled(d.Rows, f.choices.Cancelled) {
 		return c, false
 	}
 	c = p.column

@@ -221,6 +221,9 @@ func (c *collection) draftSchema() (*Draft, error) {
 		c.setSaleNumber(all, out)
 		c.askAboutOwner(all, out)
 	}
+	if err := c.askAboutStatuses(out); err != nil {
+		return nil, err
+	}
 	if c.files[0].how.AsIs {
 		out.Questions = slices.DeleteFunc(out.Questions,
 			func(q Question) bool { return q.Flag == "as-is" })

@@ -10,14 +10,12 @@ import (
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 )
 
 // A derived label asks a question about a cell: whether it is one of some values, whether it is
 // filled, or how much time has passed.
-
-// Negative durations stay outside the label's range if at most one in this many is negative.
-const valuesPerNegative = 20
 
 // deriveLabel makes p a derived label if the caller's options or its values call for one.
 func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
@@ -173,23 +171,20 @@ func (d *drafter) asElapsedLabel(p *profile) error {
 // limitNegatives sets the range of a label that has the given number of durations, and asks about
 // negative ones. If they are few, they stay outside the range, so a job reads them as 0.
 func (d *drafter) limitNegatives(p *profile, r durationRange, values int) {
-	few := r.negative <= max(1, values/valuesPerNegative)
-	finding := fmt.Sprintf("the duration is negative in %d of %d rows", r.negative, values)
+	n := validate.Negatives{Count: r.negative, Values: values, Lowest: r.low,
+		Dates: p.column.Since != ""}
 	switch {
-	case r.negative == 0:
-	case few && p.column.Since != "" && r.low > -day.Seconds():
-		// An end on the day of its start may lack its time of day, so 0 is right.
-	case few:
+	case n.AreHarmless():
+	case n.AreFew():
 		d.questions = append(d.questions, Question{Flag: "as-is", Column: p.name,
-			Finding: finding + ", and would count as 0",
-			Hint: "correct or empty those cells, or name a placeholder with --missing VALUE; if 0 is " +
-				"right, pass --as-is"})
+			Finding: n.Finding() + ", and would count as 0",
+			Hint:    validate.NegativesHint + "; if 0 is right, pass --as-is"})
 	default:
-		d.questions = append(d.questions, Question{Flag: "as-is", Column: p.name, Finding: finding,
+		d.questions = append(d.questions, Question{Flag: "as-is", Column: p.name, Finding: n.Finding(),
 			Hint: "check its start, which --since names, and its end; if the model should predict " +
 				"negative values, pass --as-is"})
 	}
-	if few {
+	if n.AreFew() {
 		r.low = max(r.low, 0)
 	}
 	p.setElapsedRange(r.low, r.high)

@@ -43,7 +43,7 @@ func (d *drafter) purchaseColumns(taken []*profile) (found []*profile) {
 	}
 	anyInherits := slices.ContainsFunc(d.columns, func(p *profile) bool { return p.inherits })
 	for _, p := range free {
-		if !p.asCancelled(d.rows) {
+		if !p.asCancelled(d.rows, d.choices.Cancelled) {
 			continue
 		}
 		// An empty column cannot show that it inherits, so it follows the layout of the file.
@@ -71,11 +71,12 @@ func quantityColumn(columns []*profile) (amount *profile) {
 }
 
 // asCancelled makes the column a cancelled column if its name and values clearly say so.
-func (p *profile) asCancelled(rows int) bool {
+// `chosen` is Choices.Cancelled.
+func (p *profile) asCancelled(rows int, chosen []string) bool {
 	c := schemas.Column{Name: p.name, Cancelled: true}
 	switch {
 	case coltype.Status(p.name):
-		if c.OneOf = p.cancelledStatuses(); c.OneOf == nil {
+		if c.OneOf, c.NoneOf = p.sortStatuses(chosen); c.OneOf == nil {
 			return false
 		}
 	case coltype.CancellationReason(p.name) && 2*(p.values-p.nullWords) < rows:

@@ -40,6 +40,7 @@ func TestWebEncodings(t *testing.T) {
 		{simplifiedchinese.GB18030, "gb18030", "gbk", "味道很好😀/送餐太慢/𠮷野家"},
 		{traditionalchinese.Big5, "big5", "big5", "台北/台中/台南"},
 		{japanese.ShiftJIS, "Shift-JIS", "shift_jis", "いつ発送されますか/東京都/表示/ｶﾒﾗ"},
+		{japanese.ShiftJIS, "CP932", "shift_jis", "①/髙島屋"},
 		{japanese.EUCJP, "euc-jp", "euc-jp", "返品したいです"},
 		{japanese.ISO2022JP, "iso-2022-jp", "iso-2022-jp", "返品したいです"},
 		{korean.EUCKR, "euc-kr", "euc-kr", "환불하고 싶습니다"},

@@ -44,18 +44,20 @@ func TestIDsInFilesAndRequests(t *testing.T) {
 		t.Errorf("two spellings without AsIs: %v", err)
 	}
 	for _, c := range []struct {
-		asIs     bool
-		floatIDs []string
-		want     string // the scored lines
-	}{{want: "3"}, {asIs: true, want: "23"}, {floatIDs: []string{"customer"}, want: "23"}} {
+		asIs   bool
+		stored schemas.Spellings
+		want   string // the scored lines
+	}{{want: "3"}, {asIs: true, want: "23"},
+		{stored: schemas.Spellings{Float: []string{"customer"}}, want: "2"},
+		{stored: schemas.Spellings{Mixed: []string{"customer"}}, want: "23"}} {
 		got := ""
 		skipped, err := readers.FormatCSV.ReadForScoring(strings.NewReader("customer\n77.0\n78\n"), "f", s,
-			readers.CSV{AsIs: c.asIs}, &readers.Scoring{FloatIDs: c.floatIDs},
+			readers.CSV{AsIs: c.asIs}, &readers.Scoring{Spellings: c.stored},
 			func(line int, _ schemas.Row) error {
 				got += fmt.Sprint(line)
 				return nil
 			})
-		if got != c.want || strings.Contains(fmt.Sprint(skipped.First), "--as-is") != (got == "3") {
+		if got != c.want || strings.Contains(fmt.Sprint(skipped.First), "--as-is") != (got != "23") {
 			t.Errorf("%+v: scored the lines %s: %+v, %v", c, got, skipped, err)
 		}
 	}

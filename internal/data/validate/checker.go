@@ -47,7 +47,7 @@ func (ch *Checker) NextRow() { ch.row++ }
 // Text records the raw text of a field that was parsed as x. It returns an error if the field is an
 // amount in a different unit than the rest of the column.
 func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error {
-	if HashesSpelling(ch.schema, c) && x > 0 {
+	if schemas.HashesSpelling(ch.schema, c) && x > 0 {
 		ch.columns[k].spelling.observe(*ch.Line, strings.TrimSpace(text), x, ch.review.Past[c.Name])
 	}
 	switch {

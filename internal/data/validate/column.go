@@ -14,6 +14,7 @@ type Column struct {
 	ids         ids
 	percentages percentages
 	spelling    spelling
+	duration    durationLabel
 
 	missing   int  // number of rows in which the value is missing
 	firstLine int  // first line on which the column's value is 0 or missing
@@ -25,6 +26,7 @@ type Column struct {
 func newColumns(s *schemas.Schema) []Column {
 	columns := make([]Column, len(s.Columns))
 	for k := range s.Columns {
+		columns[k].duration = newDurationLabel(s, &s.Columns[k])
 		if c := &s.Columns[k]; c.Percent {
 			columns[k].percentages.bound = max(math.Abs(c.Min), math.Abs(c.Max))
 		}
@@ -37,6 +39,7 @@ func (c *Column) Absent() { c.absent = true }
 
 // Number records a parsed number. NaN means a missing value.
 func (c *Column) Number(line int, x float64) {
+	c.duration.observe(line, x)
 	if size := math.Abs(x); size > 0 {
 		c.units.observeNumber(line, size)
 		c.magnitudes.observe(line, x)
@@ -71,6 +74,7 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	note := Note{Absent: c.absent}
 	emptied := past.checkEmptied(c, r.Open)
 	note.Void = emptied != nil && asIs
+	negative := c.duration.check(past)
 	if c.dates {
 		c = &Column{}
 	}
@@ -91,7 +95,7 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	default:
 		warning = jump
 	}
-	for _, w := range []*Warning{warning, c.ids.check(past, asIs, &note),
+	for _, w := range []*Warning{warning, negative, c.ids.check(past, asIs, &note),
 		c.spelling.check(past, asIs, &note)} {
 		if w != nil {
 			w.Column = name

@@ -80,6 +80,7 @@ type History struct {
 	units, former, digits string
 	floatIDs, mixedIDs    bool             // see Note
 	hashes                map[float64]bool // a sample of the stored ids; see Hash
+	negatives             Negatives        // of all sampled values, in the column's unit
 	// `since` holds the column's values from after the last confirmed jump in scale, and `before`
 	// holds the earlier values. Both scales are accepted until later imports show whether the jump
 	// is permanent.
@@ -142,6 +143,7 @@ func (p *History) StartImport(note Note) {
 // Number adds a stored value x of the current import to the history. `arrived` is the arrival time
 // of the value's row.
 func (p *History) Number(x float64, arrived int64) {
+	p.negatives.observe(x)
 	if p.from > 0 && arrived >= p.from {
 		p.batches.observe(0, x)
 	}

@@ -1,10 +1,6 @@
 package validate
 
-import (
-	"strings"
-
-	"choir.example/internal/data/schemas"
-)
+import "choir.example/internal/data/schemas"
 
 // spelling detects hashed ids that are written both as 77 and as 77.0. Without Schema.FoldIDs, the
 // two have different hashes, so one customer or key would be stored twice.
@@ -14,9 +10,6 @@ type spelling struct {
 	stored  bool // the table already holds one of the file's ids such as 77.0
 }
 
-// HashesSpelling reports whether column c gives 77 and 77.0 different hashes.
-func HashesSpelling(s *schemas.Schema, c *schemas.Column) bool { return c.Hashed && !s.FoldIDs }
-
 // observe records the trimmed text of an id, and its hash. past may be nil.
 func (s *spelling) observe(line int, text string, hash float64, past *History) {
 	switch {
@@ -25,7 +18,7 @@ func (s *spelling) observe(line int, text string, hash float64, past *History) {
 			s.float = line
 		}
 		s.stored = s.stored || past != nil && past.hashes[hash]
-	case s.integer == 0 && text != "" && allDigits(strings.TrimPrefix(text, "-")):
+	case s.integer == 0 && schemas.IsInteger(text):
 		s.integer = line
 	}
 }
@@ -59,7 +52,7 @@ func (s *spelling) check(past *History, asIs bool, note *Note) *Warning {
 	return w
 }
 
-// Hash adds a stored hash of a column for which HashesSpelling is true. The column's range must be
+// Hash adds a stored hash of a column for which schemas.HashesSpelling is true. Its range must be
 // so large that different ids do not share a hash.
 func (p *History) Hash(x float64) {
 	if p.hashes == nil {

@@ -58,6 +58,7 @@ const (
 	Emptied               // all numbers of a column are now 0 or missing
 	Dates                 // day and month may be swapped
 	Spelling              // an id may be written both as 77 and as 77.0
+	Negative              // a label that is a duration is negative
 )
 
 // Level is the strength of the evidence for a warning.

@@ -28,8 +28,8 @@ type Model struct {
 	Schema  *schemas.Schema   `json:"schema"`
 	Dialect *dialects.Dialect `json:"dialect"` // format options of the node's table, or nil
 	Refuses bool              `json:"refuses"` // whether unknown values are errors
-	// FloatIDs names the columns whose hashed ids the node's table has stored as 77.0.
-	FloatIDs []string `json:"float_ids,omitempty"`
+	// Spellings says how the node's table has written its hashed ids.
+	Spellings schemas.Spellings `json:"spellings,omitzero"`
 	// Shared and Personal identify the federated and the personal model. Personal is empty if there
 	// is no personal model.
 	Shared   string `json:"shared"`

@@ -349,6 +349,9 @@ func (r *release) rows(
 ) ([]schemas.Row, error) {
 	rows, err := readRows(r.model.Schema, in, r.predictor.UnseenHandler(warnings), space)
 	if err == nil {
+		err = in.checkSpelling(r.model.Schema, space.columns)
+	}
+	if err == nil {
 		space.lists, err = r.readItemLists(in, rows, warnings, space)
 	}
 	return rows, err

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
@@ -11,7 +12,8 @@ import (
 // inputFormat makes a node parse prediction requests in the same way as the rows that its table
 // imports; see scoring.WithCellOptions. A nil inputFormat keeps the settings of the model's schema.
 type inputFormat struct {
-	table *schemas.Schema
+	table     *schemas.Schema
+	spellings func() schemas.Spellings // a function, because each import may change them
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
@@ -31,6 +33,26 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	return z.to
 }
 
+// checkSpelling rejects a request whose hashed ids are written differently from the table's.
+// `columns` holds the values of the inputs.
+func (in inputs) checkSpelling(release *schemas.Schema, columns []schemas.Values) error {
+	s := in.format.apply(release)
+	for i, t := range in.tensors {
+		if !schemas.PredictsFromSpelling(s, t.Name) {
+			continue
+		}
+		var stored schemas.Spellings
+		if in.format != nil {
+			stored = in.format.spellings()
+		}
+		if err := stored.CheckInput(t.Name, &columns[i]); err != nil {
+			return fmt.Errorf("%w; if the training rows have this spelling, confirm it with choir data "+
+				"import --as-is", err)
+		}
+	}
+	return nil
+}
+
 // withTableFormat prepares a request's inputs to be parsed in the same way as rows that are
 // imported into the model's table. The format is unchanged if the node has no such table.
 func (s *Server) withTableFormat(m *release, in inputs) inputs {
@@ -46,7 +68,7 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	in = withoutIgnored(in, table.Schema(), m.model.Schema)
 	in.format = m.format.Load()
 	if own := table.InputSchema(); in.format == nil || in.format.table != own {
-		in.format = &inputFormat{table: own}
+		in.format = &inputFormat{table: own, spellings: table.Spellings}
 		m.format.Store(in.format)
 	}
 	return in

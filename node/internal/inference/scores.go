@@ -38,7 +38,7 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema,
 			table.InputSchema()), new(dialects.Dialect)
 		*about.Dialect, err = table.Dialect()
-		about.FloatIDs = table.FloatIDs()
+		about.Spellings = table.Spellings()
 		if own := table.Schema(); schemas.CanLogPredictions(own) {
 			about.Logs, about.Identifiers = own.LogPredictions, scoring.IdentifierColumns(own)
 		}

@@ -41,6 +41,31 @@ func (v *interview) askPending() ([]Flag, error) {
 	return flagsFor(f.Flag, answer), err
 }
 
+// askCancelled asks about the unknown statuses of all columns, because one flag answers for all.
+func (v *interview) askCancelled() (flags []Flag, err error) {
+	var cancelled []string
+	for _, f := range v.current.Questions {
+		if f.Flag != "cancelled" {
+			continue
+		}
+		statuses, _ := v.summary(f.Column)
+		answer, err := v.askAbout(&f, question{text: "Which statuses mean that a line is no sale?",
+			options: columntable.ByFrequency(statuses.Counts), several: true, words: none,
+			proposal: f.Proposal})
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Equal(answer, none) {
+			cancelled = append(cancelled, answer...)
+		}
+		flags = flagsFor(f.Flag, none)
+	}
+	if cancelled != nil {
+		flags = flagsFor("cancelled", cancelled)
+	}
+	return flags, nil
+}
+
 func (v *interview) askDelay() ([]Flag, error) {
 	f := v.finding("label-delay")
 	if f == nil {

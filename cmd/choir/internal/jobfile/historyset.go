@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
-	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/csvwriter"
 )
@@ -58,7 +57,7 @@ func fillHistory(
 			switch c, value := &s.Columns[k], row[places[k]]; {
 			case c.FromHistory, c.Name == s.Label && s.Problem() == schemas.Totals:
 				cells[i] = schemas.ToText(c, []float64{value})
-			case cells[i] != "" && parse.NamesEntity(s, c.Name):
+			case cells[i] != "" && schemas.NamesEntity(s, c.Name):
 				cells[i] = numbers.of(value)
 			}
 		}

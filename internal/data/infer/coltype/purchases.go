@@ -74,9 +74,9 @@ func describesOrder(words []string, keywords string) bool {
 
 // orderStatuses lists the usual statuses of cancelled and of other orders, by language.
 var orderStatuses = []struct{ cancelled, other string }{
-	{"cancelled canceled returned voided refunded",
+	{"cancelled canceled returned voided refunded failed declined rejected",
 		"paid delivered complete completed shipped fulfilled"},
-	{"wc-cancelled wc-refunded", "wc-completed wc-processing"},
+	{"wc-cancelled wc-refunded wc-failed", "wc-completed wc-processing"},
 	{"storniert erstattet", "bezahlt versendet geliefert abgeschlossen"},
 	{"annulé annulée remboursé remboursée", "payé payée livré livrée expédié expédiée"},
 	{"cancelado cancelada reembolsado", "pagado entregado enviado entregue"},

@@ -84,7 +84,7 @@ func (f *fieldParser) checkStatus(c *schemas.Column, k int, text string) error {
 	if f.config.scoring != nil || f.statuses[statusCell{k, text}] {
 		return nil
 	}
-	err := schemas.CheckStatus(c, text)
+	err := schemas.CheckStatus(c, text, f.config.AsIs)
 	if err == nil && len(f.statuses) < schemas.MaxCategories {
 		f.statuses[statusCell{k, strings.Clone(text)}] = true
 	}

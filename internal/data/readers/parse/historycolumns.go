@@ -21,13 +21,6 @@ func historyToCompute(s *schemas.Schema, has []bool) (features []int) {
 	return features
 }
 
-// NamesEntity reports whether a column identifies an entity of the schema's history.
-func NamesEntity(s *schemas.Schema, column string) bool {
-	return s.History != nil && slices.ContainsFunc(s.History.By, func(entity string) bool {
-		return slices.Contains(schemas.EntityColumns(s, entity), column)
-	})
-}
-
 // isAttribute reports whether a column describes a series of totals, so that a node can fill it in.
 func isAttribute(s *schemas.Schema, c *schemas.Column) bool {
 	return s.History != nil && s.Problem() == schemas.Totals && (c.Feature() || c.Entity) &&

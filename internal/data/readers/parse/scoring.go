@@ -30,8 +30,8 @@ type Scoring struct {
 	// category. It receives the column, the reason and the substitute value. If Unknown is nil,
 	// such a value makes the row invalid.
 	Unknown func(column, why, taken string)
-	// FloatIDs names the columns of hashed ids that the node's table has stored as 77.0, and not as 77.
-	FloatIDs []string
+	// Spellings says how the node's table has written its hashed ids.
+	Spellings schemas.Spellings
 
 	dialects.Layout
 	// Cells holds the raw cells of the current row, or a single line of JSON. It may be longer or
@@ -73,7 +73,8 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 		col.Required = col.Required && col.Feature() && !isAttribute(&s, col)
 		needed := col.Feature() || col.Kind == schemas.Time && (readsTime(&s) ||
 			sc.history >= 0) || sc.history >= 0 && col.Name == s.Columns[sc.history].By
-		needed = needed || NamesEntity(&s, col.Name) || col.Kind == schemas.Time && s.History != nil
+		needed = needed || schemas.NamesEntity(&s, col.Name) ||
+			col.Kind == schemas.Time && s.History != nil
 		needed = needed || col.Search || col.Owner && s.Problem() == schemas.Events
 		sc.unread[k] = !needed || col.Name == s.Label
 		if s.Grow && schemas.Folds(&s, col) {
@@ -172,15 +173,15 @@ func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x fl
 	return nil
 }
 
-// checkSpelling rejects an id such as 77.0 in a column that hashes it differently from 77, unless the
-// table is known to have that spelling. sc may be nil.
+// checkSpelling rejects a hashed id that is written differently from the table's. sc may be nil.
 func (sc *scoringState) checkSpelling(c *schemas.Column, text string) error {
-	if sc == nil || !schemas.WrittenAsFloat(text) || slices.Contains(sc.FloatIDs, c.Name) {
+	if sc == nil {
 		return nil
 	}
-	return fmt.Errorf("the id %s would not match the same id without a decimal point, because the "+
-		"schema lacks foldIds; export whole numbers, or add --as-is if the training rows have this spelling",
-		schemas.Quoted(text))
+	if err := sc.Spellings.Check(c.Name, text); err != nil {
+		return fmt.Errorf("%w, or add --as-is if the training rows have this spelling", err)
+	}
+	return nil
 }
 
 // inputs returns the number of input columns that a file should have, and the indexes of the input
@@ -192,7 +193,7 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 		c, found := &s.Columns[k], has[k]
 		switch {
 		case sc.unread[k], c.Part != "", k == sc.history,
-			raw && (c.FromHistory || isAttribute(s, c)), !raw && NamesEntity(s, c.Name),
+			raw && (c.FromHistory || isAttribute(s, c)), !raw && schemas.NamesEntity(s, c.Name),
 			!raw && c.Kind == schemas.Time && !readsTime(s):
 			continue
 		case sc.history >= 0 && c.Name == s.Columns[sc.history].By:

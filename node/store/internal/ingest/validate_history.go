@@ -80,19 +80,23 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 	return all, read
 }
 
-// FloatIDs returns the columns in which imports have stored hashed ids that were written like 77.0.
-func (im *Importer) FloatIDs() (columns []string) {
+// Spellings returns how imports have written the table's hashed ids.
+func (im *Importer) Spellings() (found schemas.Spellings) {
 	sn := im.table.Pin()
 	defer sn.Close()
 	for _, r := range sn.State().Imports {
 		for name, note := range r.Notes {
-			if note.FloatIDs || note.MixedIDs {
-				columns = append(columns, name)
+			if note.FloatIDs && !slices.Contains(found.Float, name) {
+				found.Float = append(found.Float, name)
+			}
+			if note.MixedIDs && !slices.Contains(found.Mixed, name) {
+				found.Mixed = append(found.Mixed, name)
 			}
 		}
 	}
-	slices.Sort(columns)
-	return slices.Compact(columns)
+	slices.Sort(found.Float)
+	slices.Sort(found.Mixed)
+	return found
 }
 
 // numberColumns maps the names of a schema's numeric columns to their offsets in a row. It omits a
@@ -115,7 +119,7 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 func idColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	all := map[string]int{}
 	for k := range schema.Columns {
-		if c := &schema.Columns[k]; validate.HashesSpelling(schema, c) && c.Kind == schemas.ID &&
+		if c := &schema.Columns[k]; schemas.HashesSpelling(schema, c) && c.Kind == schemas.ID &&
 			c.Max >= schemas.OwnerHashes {
 			all[c.Name] = sh.Columns[c.Name][0]
 		}

@@ -77,7 +77,7 @@ func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
 	if path == "-" {
 		b.name = "standard input"
 	}
-	b.file.FloatIDs = s.FloatIDs
+	b.file.Spellings = s.Spellings
 	if s.Logs || s.router != nil {
 		b.file.Identifiers, b.next.ids = s.Identifiers, scoring.Identifiers{}
 	}
