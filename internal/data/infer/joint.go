@@ -53,6 +53,8 @@ type JointDraft struct {
 
 // collection holds the state for inferring one schema from several files.
 type collection struct {
+	drafting bool // false if the caller has supplied the schema
+
 	format  readers.Format
 	options DraftOptions
 	files   []*nodeFile
@@ -145,6 +147,7 @@ func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraf
 }
 
 func (c *collection) draft() (*Draft, error) {
+	c.drafting = true
 	out, err := c.draftSchema()
 	if err != nil { // garbled cells may be the cause
 		return nil, cmp.Or(c.checkEncoding(nil), err)
@@ -450,6 +453,7 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	}
 	how, table := readers.StreamBaskets(e.how), s
 	how.Earlier = &dialects.Dialect{}
+	how.Review = &validate.Review{Draft: c.drafting}
 	if schemas.HasPending(s.LabelColumn()) {
 		how = readers.KeepPending(how)
 	}

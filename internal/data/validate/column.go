@@ -74,7 +74,10 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	note := Note{Absent: c.absent}
 	emptied := past.checkEmptied(c, r.Open)
 	note.Void = emptied != nil && asIs
-	negative := c.duration.check(past)
+	var negative *Warning
+	if !r.Draft {
+		negative = c.duration.check(past)
+	}
 	if c.dates {
 		c = &Column{}
 	}

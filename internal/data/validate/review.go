@@ -111,6 +111,8 @@ type Review struct {
 	// Daily is true if the table appears to hold daily data: its last rows are dated on several
 	// different days within a few weeks.
 	Daily bool
+	// Draft is true if the file is being drafted. A draft itself asks about negative durations.
+	Draft bool
 
 	Notes  Notes     // output: metadata that the table should store
 	Warned []Warning // output: warnings that did not reject the file

@@ -196,6 +196,7 @@ func TestFeedbackChecksAndReportsDerivedOutcomes(t *testing.T) {
 	}{
 		{days, start, "", "2026-03-04", "stored as 2.5 days"},
 		{days, start, "", "2026-02-24", "the date is before at"},
+		{days, start, "", "-2", "the duration is negative"},
 		{days, start, "", "2026-03-12", "the date is in the future"},
 		{days, "", start, "2026-03-04", "stored as 2.5 days"},
 		{days, start, "2026-03-02", "2026-03-04", "stored as 2.5 days"},

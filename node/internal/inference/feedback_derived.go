@@ -75,6 +75,16 @@ func checkEnd(own, release *schemas.Schema, row schemas.Row, v any, now time.Tim
 	return nil
 }
 
+// checkSign rejects a negative duration as the label of a row, if training would read it as 0.
+func checkSign(own, release *schemas.Schema, row schemas.Row) error {
+	label := own.LabelColumn()
+	if label.Duration != "" && row[own.LabelPlace()] < 0 && release.LabelColumn().Min >= 0 {
+		return fmt.Errorf("label %s: the duration is negative, but the model's min is not; correct it",
+			label.Name)
+	}
+	return nil
+}
+
 // storedAs describes the value of a derived label, if the feedback has a single outcome.
 func storedAs(own *schemas.Schema, outcomes []outcome) string {
 	label := own.LabelColumn()

@@ -126,10 +126,14 @@ func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any, now time.Ti
 		o.Rows = append(o.Rows, labelled)
 	}
 	o.labels = items
+	own := sent.growth.Schema()
+	release := sent.p.model.Schema
 	// A date was read in the table's time zone, which the release may not share. Keep the result.
-	if own := sent.growth.Schema(); own.LabelColumn().Since != "" {
+	if own.LabelColumn().Since != "" {
 		o.labels = []any{schemas.ToText(own.LabelColumn(), o.Rows[0][own.LabelPlace():])}
-		return checkEnd(own, sent.p.model.Schema, o.Rows[0], v, now)
+		if err := checkEnd(own, release, o.Rows[0], v, now); err != nil {
+			return err
+		}
 	}
-	return nil
+	return checkSign(own, release, o.Rows[0])
 }

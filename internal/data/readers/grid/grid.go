@@ -25,6 +25,9 @@ type Cell struct {
 	// Duration is the cell's value if its type is a duration, and 0 otherwise. Text does not show
 	// the unit: it is a number of days in a workbook, and usually of nanoseconds in a Parquet file.
 	Duration time.Duration
+	// From1904 is true for a plain number in a workbook that counts its dates from 1904. The number
+	// may be a date that has lost its format.
+	From1904 bool
 }
 
 // Precision is the number of significant digits that a program preserves. 0 means unknown.

@@ -91,7 +91,7 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 	}
 	f.joins = findTimeJoins(s, t.Header)
 	f.skipUnread()
-	f.findDurations()
+	f.findTimeFields()
 	f.sniff()
 	f.setLayout()
 	f.identifiers = newIdentifierReader(&f.fields, t)

@@ -91,12 +91,20 @@ func (f *fieldParser) checkStatus(c *schemas.Column, k int, text string) error {
 	return err
 }
 
-// findDurations tells the reader of a Parquet file or workbook which fields are durations.
-func (f *tableReader) findDurations() {
+// findTimeFields tells the reader of a Parquet file or workbook which fields are durations or dates.
+func (f *tableReader) findTimeFields() {
+	const minSerialEnd = 36_526 // see schemas.IsRecentSerialDate
+	rows := f.table.typed
 	for i, k := range f.columns {
-		if rows := f.table.typed; rows != nil && k >= 0 && f.schema.Columns[k].Duration != "" &&
-			f.schema.Columns[k].Since == "" {
+		if rows == nil || k < 0 {
+			continue
+		}
+		switch c := &f.schema.Columns[k]; {
+		case c.Duration != "" && c.Since == "":
 			rows.durationsIn = append(rows.durationsIn, i)
+		// A number within the column's range is the elapsed time itself.
+		case c.Kind == schemas.Time && !c.Counter, c.Since != "" && c.Max < minSerialEnd:
+			rows.datesIn = append(rows.datesIn, i)
 		}
 	}
 }

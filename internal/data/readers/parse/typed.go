@@ -32,10 +32,12 @@ type typedRows struct {
 	// durationsIn lists the columns that the schema reads as durations. Their typed durations are
 	// converted to text with a unit. Other columns read the stored number.
 	durationsIn []int
-	ahead       []typedRow
-	whole       bool // true if readAhead reached the end of the file
-	last        typedRow
-	spool       *grid.Spool // holds a copy of a stream; nil if the file allows random access
+	// datesIn lists the columns in which the schema reads a number as a serial date.
+	datesIn []int
+	ahead   []typedRow
+	whole   bool // true if readAhead reached the end of the file
+	last    typedRow
+	spool   *grid.Spool // holds a copy of a stream; nil if the file allows random access
 	// `flags` records which of the file's columns seem to contain rounded numbers, or formulas that
 	// were never calculated.
 	flags []cellFlags
@@ -243,6 +245,9 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 			r.last.fields[cell.field] = strconv.FormatFloat(cell.Duration.Seconds(), 'f', -1, 64) + " secs"
 			r.last.number[cell.field] = false
 		}
+		if cell.From1904 && slices.Contains(r.datesIn, cell.field) {
+			r.last.fields[cell.field] = schemas.SerialFrom1904(r.last.fields[cell.field])
+		}
 	}
 	r.last.pad(width)
 	r.noteFlags(&r.last)
@@ -266,7 +271,8 @@ func (r *typedRows) read(row *typedRow) error {
 		if cell.Number && r.comma {
 			cell.Text = strings.Replace(cell.Text, ".", ",", 1)
 		}
-		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 || cell.Duration != 0 {
+		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 || cell.Duration != 0 ||
+			cell.From1904 {
 			row.flagged = append(row.flagged, flaggedCell{i, cell})
 		}
 		row.number = append(row.number, cell.Number)

@@ -120,6 +120,7 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	if strings.Trim(stored, "0123456789") == "" {
 		cell = grid.Cell{Text: strings.Repeat("0", max(0, int(f.digits)-len(stored))) + stored}
 	}
+	cell.From1904 = from1904
 	if math.Abs(x) >= 1e15 {
 		cell.LostAt, cell.Shows = precisionOf(stored, x)
 	}
