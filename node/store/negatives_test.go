@@ -18,7 +18,8 @@ func TestNegativeDurationsStopALaterFile(t *testing.T) {
 		min   int
 		files []file
 	}{
-		"each mistake": {0, []file{{}, {early, 1, "day.csv:2: column end: the duration is negative in 1 of 100"},
+		"each mistake": {0, []file{{},
+			{early, 1, "day.csv:2: column end: the duration is negative in 1 of 100"},
 			{early, 2, "negative in 2 of 100"}, {}}},
 		"ends without a time of day": {0, []file{{sameDay, 5, ""}, {sameDay, 7, ""},
 			{early, 1, "negative in 1 of 100"}}},
@@ -30,7 +31,8 @@ func TestNegativeDurationsStopALaterFile(t *testing.T) {
 			_, err := f.SetSchema("t", nodetest.ParseSchema(t, fmt.Sprintf(`{"name":"t","unit":"row",
 				"label":"end","grow":true,"columns":[{"name":"start","kind":"time"},
 				{"name":"items","kind":"numeric","max":9},
-				{"name":"end","kind":"numeric","since":"start","duration":"days","min":%d,"max":9}]}`, c.min)))
+				{"name":"end","kind":"numeric","since":"start","duration":"days",
+				"min":%d,"max":9}]}`, c.min)))
 			f.ok(err)
 			for n, one := range c.files {
 				text := "start,items,end\n"

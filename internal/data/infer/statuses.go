@@ -71,8 +71,8 @@ func (c *collection) askAboutStatuses(out *Draft) error {
 
 func statusQuestion(column string, unknown []string) Question {
 	q := Question{Flag: "cancelled", Column: column, Proposal: []string{None},
-		Finding: fmt.Sprintf("these statuses would count as sales, but their meaning is unknown: %.300s",
-			schemas.QuotedList(unknown)),
+		Finding: fmt.Sprintf("these statuses would count as sales, but their meaning is unknown: "+
+			"%.300s", schemas.QuotedList(unknown)),
 		Hint: "name each status that is no sale with --cancelled VALUE; or pass --cancelled none if " +
 			"all are sales"}
 	var doubtful, flags []string

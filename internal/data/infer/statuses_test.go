@@ -57,7 +57,8 @@ func TestDraftsSkipOrAskAboutEachStatus(t *testing.T) {
 func TestCancelledNamesAStatus(t *testing.T) {
 	text := salesLines(",quantity,status", func(i int) string { return fmt.Sprintf(",%d,A", 1+i%3) })
 	_, err := FromOneFile(readers.FormatCSV, File{Name: "f.csv", Reader: strings.NewReader(text)},
-		JointOptions{Choices: Choices{History: []string{"item"}, Horizon: "7d", Cancelled: []string{"B"}}})
+		JointOptions{Choices: Choices{History: []string{"item"}, Horizon: "7d",
+			Cancelled: []string{"B"}}})
 	if err == nil || !strings.Contains(err.Error(), `no order line has the status "B"`) {
 		t.Errorf("got %v", err)
 	}
@@ -69,7 +70,8 @@ func TestImportsRefuseAnUnknownStatus(t *testing.T) {
 	for _, c := range []struct {
 		status        string
 		asIs, refused bool
-	}{{"X7", false, true}, {"X7", true, false}, {"Payment failed", true, true}, {"packed", false, false}} {
+	}{{"X7", false, true}, {"X7", true, false}, {"Payment failed", true, true},
+		{"false", false, false}, {"packed", false, false}} {
 		later := "sold_on,item,quantity,status\n2024-03-01,tea,1," + c.status + "\n"
 		_, err := readers.FormatCSV.Read(strings.NewReader(later), "f", schemas.WithoutGrowth(s),
 			readers.CSV{AsIs: c.asIs}, func(int, schemas.Row) error { return nil })

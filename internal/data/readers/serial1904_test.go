@@ -57,7 +57,8 @@ func TestUnformattedDatesCountFromTheWorkbooksYear(t *testing.T) {
 			return nil
 		})
 	noon := time.Date(2026, 4, 1, 12, 0, 0, 0, time.UTC)
-	if want := (schemas.Row{float64(noon.Unix()), 44651, 2.5}); err != nil || !datatest.Equal(got, want) {
+	want := schemas.Row{float64(noon.Unix()), 44651, 2.5}
+	if err != nil || !datatest.Equal(got, want) {
 		t.Errorf("got %f, %v; want %f", got, err, want)
 	}
 }

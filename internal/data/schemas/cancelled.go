@@ -23,12 +23,13 @@ var (
 	cancelStem = regexp.MustCompile(cancelStems)
 	// stillSold matches the phrases in which a stem does not undo the sale, or not all of it.
 	stillSold = regexp.MustCompile(
-		`(?:\b(?:un|not?|non|never|nicht|keine?|pas|sin|não|sem|part|partly|partial(?:ly)?|teil(?:weise)?|` +
+		`(?:partial )?(?:cancel|cancell?ation|refund|return) (?:request )?` +
+			`(?:pending|denied|declined|rejected|failed)|` +
+			`(?:\b(?:un|not?|non|never|nicht|keine?|pas|sin|não|sem|part|partly|partial(?:ly)?|teil(?:weise)?|` +
 			`partiellement|par[cz]ialmente|pending|awaiting)|未|不|无|部分|申请|一部) ?(?:yet )?` +
 			cancelStems + `|` +
 			cancelStems + `\pL* (?:partial|in part|partiel|par[cz]ial|requested|request$|` +
-			`angefragt|abgelehnt)|` +
-			`(?:cancel|cancell?ation|refund|return) (?:pending|denied|declined|rejected|failed)|` +
+			`angefragt|abgelehnt|fehlgeschlagen|refusé|rechazad|recusad)|` +
 			`(?:delivery|shipment|shipping) (?:attempt )?fail|failed deliver|` +
 			`(?:cancell?|refund)able|退款(?:中|失败|关闭)`)
 	wordGaps = strings.NewReplacer("_", " ", "-", " ")
@@ -77,7 +78,8 @@ func SaysSold(status string) bool {
 // CheckStatus rejects a status that may undo a sale, unless cancelled column c lists it. With
 // `asIs`, it rejects only a status that says so.
 func CheckStatus(c *Column, status string, asIs bool) error {
-	if Declares(c, Composed(status)) || c.isResult(status) || SaysSold(status) {
+	isResult := Lists([]string{"true", "false"}, status) && !c.listsBooleans()
+	if Declares(c, Composed(status)) || isResult || SaysSold(status) {
 		return nil
 	}
 	count := "noneOf to count them"

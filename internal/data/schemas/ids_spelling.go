@@ -28,8 +28,9 @@ func (sp Spellings) Check(column, id string) error {
 	switch {
 	case slices.Contains(sp.Mixed, column):
 	case float && IsInteger(id):
-		return fmt.Errorf("the id %s would not match the stored ids, which have a decimal point, because "+
-			"the schema lacks foldIds; write it as the text %s", Quoted(id), Quoted(id+".0"))
+		return fmt.Errorf("the id %s would not match the stored ids, which have a decimal point, "+
+			"because the schema lacks foldIds; write it as the text %s", Quoted(id),
+			Quoted(id+".0"))
 	case !float && WrittenAsFloat(id):
 		return fmt.Errorf("the id %s would not match the same id without a decimal point, because the "+
 			"schema lacks foldIds; write it as a whole number", Quoted(id))

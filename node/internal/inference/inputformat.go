@@ -46,8 +46,8 @@ func (in inputs) checkSpelling(release *schemas.Schema, columns []schemas.Values
 			stored = in.format.spellings()
 		}
 		if err := stored.CheckInput(t.Name, &columns[i]); err != nil {
-			return fmt.Errorf("%w; if the training rows have this spelling, confirm it with choir data "+
-				"import --as-is", err)
+			return fmt.Errorf("%w; if the training rows have this spelling, import a file that has "+
+				"it, with --as-is", err)
 		}
 	}
 	return nil

@@ -59,7 +59,8 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 		}
 		var unknown schemas.Spellings
 		if err := unknown.CheckInput(in.Name, &schemas.Values{Mixed: in.Data}); err != nil {
-			return usererr.WithHint(err, "if the training rows have this spelling, score a file with --as-is")
+			return usererr.WithHint(err,
+				"if the training rows have this spelling, score a file with --as-is")
 		}
 	}
 	if schema.Problem().UsesLog() && values[history.By] == "" {
