@@ -80,16 +80,19 @@ func TestFindingsAreAskedWithTheirProposals(t *testing.T) {
 	draft := Draft{Files: []infer.Summary{{Name: "y", Counts: map[string]int{"paid": 9, "open": 2}}},
 		Questions: []infer.Question{{Flag: "pending", Column: "y", Proposal: []string{"open"}},
 			{Flag: "label-delay", Column: "y", Proposal: []string{"40d"}},
-			{Flag: "owner", Column: "card", Proposal: []string{"card"}}}}
-	draft.Files = append(draft.Files, infer.Summary{Name: "card"})
+			{Flag: "owner", Column: "card", Proposal: []string{"card"}},
+			{Flag: "cancelled", Column: "status", Proposal: []string{"lost"}}}}
+	draft.Files = append(draft.Files, infer.Summary{Name: "card"},
+		infer.Summary{Name: "status", Counts: map[string]int{"A": 9, "lost": 2}})
 	for answers, want := range map[string]string{
-		"\n\n\n":          "choir --pending open --label-delay 40d --owner card",
-		"none\n0\nnone\n": "choir --pending none --label-delay 0 --owner none",
+		"\n\n\n\n":              "choir --pending open --label-delay 40d --owner card --cancelled lost",
+		"none\n0\nnone\nnone\n": "choir --pending none --label-delay 0 --owner none --cancelled none",
 	} {
 		v := &interview{Config: Config{Out: io.Discard}, current: draft,
 			prompt: prompt{in: bufio.NewReader(strings.NewReader(answers)), out: io.Discard}}
 		var flags []Flag
-		for _, ask := range []func() ([]Flag, error){v.askPending, v.askDelay, v.askCustomer} {
+		for _, ask := range []func() ([]Flag, error){v.askPending, v.askDelay, v.askCustomer,
+			v.askCancelled} {
 			answer, err := ask()
 			if err != nil {
 				t.Fatal(err)

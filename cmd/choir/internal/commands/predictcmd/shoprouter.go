@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 
 	"choir.example/cmd/choir/internal/shopsfile"
@@ -28,8 +29,9 @@ type shopRouter struct {
 	routes   []*route          // all of the above, in the order of the summary
 
 	// The file is read for one node's model. Other nodes must have the same inputs and outputs.
-	schema  *schemas.Schema
-	outputs []task.Tensor // without rows
+	schema    *schemas.Schema
+	spellings schemas.Spellings
+	outputs   []task.Tensor // without rows
 }
 
 // route is the destination of one shop's rows.
@@ -52,7 +54,7 @@ func newShopRouter(ctx context.Context, column string, first *scorer) (*shopRout
 		return nil, err
 	}
 	r := &shopRouter{column: column, byValue: map[string]*route{}, schema: first.Schema,
-		outputs: empty.Outputs}
+		spellings: first.Spellings, outputs: empty.Outputs}
 	r.unlisted = r.add(&route{err: errors.New(shopsfile.Name + " does not list this shop")})
 	return r, nil
 }
@@ -111,6 +113,7 @@ func (r *shopRouter) connectCompatible(ctx context.Context, to *route) (*scorer,
 	}
 	sameShape := func(x, y task.Tensor) bool { return x.Name == y.Name && x.Width == y.Width }
 	if !bytes.Equal(s.Schema.Encode(), r.schema.Encode()) ||
+		!reflect.DeepEqual(s.Spellings, r.spellings) ||
 		!slices.EqualFunc(empty.Outputs, r.outputs, sameShape) {
 		return nil, fmt.Errorf("release %d has other inputs or outputs than on the first shop's node; "+
 			"score this shop's rows with --node %s", s.Version, to.node)

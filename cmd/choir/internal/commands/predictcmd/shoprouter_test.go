@@ -18,9 +18,12 @@ func TestANodeWithOtherInputsOrOutputsGetsNoRows(t *testing.T) {
 		}
 		return s
 	}
+	floats := serving("sold", "value")
+	floats.Spellings.Float = []string{"customer"}
 	for name, other := range map[string]*scorer{
 		"same":    serving("sold", "value"),
 		"inputs":  serving("price", "value"),
+		"ids":     floats,
 		"outputs": serving("sold", "probability"),
 	} {
 		r, err := newShopRouter(t.Context(), "shop", serving("sold", "value"))
