@@ -24,7 +24,7 @@ func TestNegativeDurationsStopALaterFile(t *testing.T) {
 		"ends without a time of day": {0, []file{{sameDay, 5, ""}, {sameDay, 7, ""},
 			{early, 1, "negative in 1 of 100"}}},
 		"many ends on the same day": {0, []file{{}, {sameDay, 60, "negative in 60 of 100"}}},
-		"intended":                  {-9, []file{{early, 20, ""}, {early, 1, ""}, {early, 30, ""}}},
+		"intended":                  {-9, []file{{}, {early, 1, ""}, {early, 30, ""}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &till{forgetful: newForgetful(t)}

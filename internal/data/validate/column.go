@@ -76,7 +76,7 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	note.Void = emptied != nil && asIs
 	var negative *Warning
 	if !r.Draft {
-		negative = c.duration.check(past)
+		negative = c.duration.check(past, &note)
 	}
 	if c.dates {
 		c = &Column{}

@@ -26,6 +26,7 @@ type Note struct {
 	Part bool `json:"part,omitempty"`
 	// the node owner accepted a column of only 0 or missing values
 	Void bool `json:"void,omitempty"`
+	Sign Sign `json:"sign,omitempty"`
 	// Absent is true if some rows did not have this column at all. The import's missing values are
 	// then left out of the column's History.
 	Absent bool `json:"absent,omitempty"`
@@ -53,6 +54,7 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 		old.Units, old.Digits = cmp.Or(note.Units, old.Units), cmp.Or(note.Digits, old.Digits)
 		old.Void, old.Absent = old.Void || note.Void, old.Absent || note.Absent
 		old.FloatIDs = old.FloatIDs || note.FloatIDs
+		old.Sign = max(old.Sign, note.Sign)
 		old.MixedIDs = old.MixedIDs || note.MixedIDs
 		if note.Units != "" {
 			old.Former = note.Former
@@ -78,7 +80,8 @@ type History struct {
 	Bound float64
 
 	units, former, digits string
-	floatIDs, mixedIDs    bool             // see Note
+	floatIDs, mixedIDs    bool // see Note
+	sign                  Sign
 	hashes                map[float64]bool // a sample of the stored ids; see Hash
 	negatives             Negatives        // of all sampled values, in the column's unit
 	// `since` holds the column's values from after the last confirmed jump in scale, and `before`
@@ -125,6 +128,7 @@ func (p *History) StartImport(note Note) {
 	}
 	p.digits = cmp.Or(p.digits, note.Digits)
 	p.floatIDs = p.floatIDs || note.FloatIDs
+	p.sign = max(p.sign, note.Sign)
 	p.mixedIDs = p.mixedIDs || note.MixedIDs
 	p.wasEmpty = p.wasEmpty || note.Void || p.currentFill.isEmpty()
 	p.currentFill, p.from, p.absent = fillRate{}, note.Since, note.Absent

@@ -76,15 +76,43 @@ func (d *durationLabel) observe(line int, x float64) {
 	}
 }
 
+// Sign says who made a duration label's min negative. A mistake in a file widens the range of a
+// growing table, but not that of its jobs. Of two values, the higher one holds.
+type Sign int
+
+// The values of Sign. It is 0 for other columns, and in the imports of version 6.
+const (
+	signNone     Sign = iota + 1 // the min is not negative
+	signIntended                 // the node owner did
+	signWidened                  // an import did
+)
+
+// sign returns the label's Sign after the file.
+func (d *durationLabel) sign(past *History) Sign {
+	switch {
+	case d.unit == 0:
+		return 0
+	case !d.signed && d.found.Count > 0:
+		return signWidened
+	case !d.signed:
+		return signNone
+	case past.sign != 0:
+		return max(past.sign, signIntended)
+	case !d.grows, past.negatives.Values < minHistory, !past.negatives.AreFew():
+		return signIntended
+	}
+	return signWidened
+}
+
 // check returns a warning if training may read a negative duration wrongly as 0, and otherwise nil.
-func (d *durationLabel) check(past *History) *Warning {
-	// A single mistake makes a growing table's min negative, but not its jobs' min.
-	intended := d.signed && (!d.grows || past.negatives.Values == 0 || !past.negatives.AreFew())
+// It records the label's Sign in note.
+func (d *durationLabel) check(past *History, note *Note) *Warning {
+	note.Sign = d.sign(past)
 	// Some stored rows count too, because a small file can exceed the usual share at random.
 	const storedRows = 200
 	pooled := d.found
 	pooled.Values += min(past.negatives.Values, storedRows)
-	if intended || pooled.AreHarmless() {
+	if note.Sign == signIntended || pooled.AreHarmless() {
 		return nil
 	}
 	return &Warning{Kind: Negative, Level: Certain, Line: d.line,

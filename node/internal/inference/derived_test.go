@@ -143,7 +143,7 @@ func TestDerivedLabelsInFeedbackAndRows(t *testing.T) {
 			m, want = serveDerived(t, s, table), nil
 			if table.Columns[0].Kind == schemas.Numeric {
 				narrow := c.Schema(t, true)
-				narrow.Grow, narrow.Columns[0].Min, narrow.Columns[0].Max = true, 0, 1
+				narrow.Grow, narrow.Columns[0].Min, narrow.Columns[0].Max = true, -1, 1
 				withTables(t, s, t.TempDir(), narrow)
 			}
 		}

@@ -19,7 +19,7 @@ func sales(customer, label string, item func(line int) string) []string {
 		}
 		text += fmt.Sprintf("N%d,%s,%s,%s,%d,%s\n", 1000+order, who,
 			time.Unix(1_750_000_000+int64(order)*5000, 0).UTC().Format(time.DateTime), item(i), 1+i%4,
-			strings.Fields("paid paid paid lost returned 已退货 退款成功")[order%7])
+			strings.Fields("paid paid paid sent returned 已退货 退款成功")[order%7])
 	}
 	return all(text, text)
 }
@@ -30,7 +30,11 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 	tier.Long.Require(t)
 	baskets, forced := all("baskets: true"), DraftFlags{Baskets: true}
 	unnamed := sales("customer_id", "what", teas)
+	coded := all(strings.ReplaceAll(sales("customer_id", "sku", teas)[0], ",sent", ",9"))
 	checkDrafts(t, map[string]draftCase{
+		"an unknown status": {files: coded, refusal: `meaning is unknown: "9"\n.*--cancelled VALUE`},
+		"a named status": {files: coded, flags: DraftFlags{Cancelled: all("9")},
+			want: all(`oneOf: .*"9".*cancelled: true`)},
 		"Chinese names": {files: sales("会员卡号", "商品条码", teas), want: baskets},
 		"a given owner": {files: sales("card_no", "barcode", teas), flags: DraftFlags{Owner: "card_no"},
 			want: baskets},
@@ -58,6 +62,6 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 			files: sales("customer_id", "what", func(i int) string { return fmt.Sprint(i%31, "a@b.com") })},
 		"notes": {files: sales("customer_id", "sku", teas),
 			want: all("\nquantity +quantity", "note: [36] rows have no customer",
-				`\nstatus +cancelled .* counts: "paid", "lost", skips: `)},
+				`\nstatus +cancelled .* counts: "paid", "sent", skips: `)},
 	})
 }
