@@ -58,6 +58,7 @@ const (
 	Emptied               // all numbers of a column are now 0 or missing
 	Dates                 // day and month may be swapped
 	Spelling              // an id may be written both as 77 and as 77.0
+	Negative              // a label that is a duration is negative
 )
 
 // Level is the strength of the evidence for a warning.
@@ -110,6 +111,8 @@ type Review struct {
 	// Daily is true if the table appears to hold daily data: its last rows are dated on several
 	// different days within a few weeks.
 	Daily bool
+	// Draft is true if the file is being drafted. A draft itself asks about negative durations.
+	Draft bool
 
 	Notes  Notes     // output: metadata that the table should store
 	Warned []Warning // output: warnings that did not reject the file

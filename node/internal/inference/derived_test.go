@@ -143,7 +143,7 @@ func TestDerivedLabelsInFeedbackAndRows(t *testing.T) {
 			m, want = serveDerived(t, s, table), nil
 			if table.Columns[0].Kind == schemas.Numeric {
 				narrow := c.Schema(t, true)
-				narrow.Grow, narrow.Columns[0].Min, narrow.Columns[0].Max = true, 0, 1
+				narrow.Grow, narrow.Columns[0].Min, narrow.Columns[0].Max = true, -1, 1
 				withTables(t, s, t.TempDir(), narrow)
 			}
 		}
@@ -196,6 +196,7 @@ func TestFeedbackChecksAndReportsDerivedOutcomes(t *testing.T) {
 	}{
 		{days, start, "", "2026-03-04", "stored as 2.5 days"},
 		{days, start, "", "2026-02-24", "the date is before at"},
+		{days, start, "", "-2", "the duration is negative"},
 		{days, start, "", "2026-03-12", "the date is in the future"},
 		{days, "", start, "2026-03-04", "stored as 2.5 days"},
 		{days, start, "2026-03-02", "2026-03-04", "stored as 2.5 days"},
