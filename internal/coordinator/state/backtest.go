@@ -34,7 +34,7 @@ func (s *State) MayBacktest(spec *choirv1.JobSpec) bool {
 	fromScratch := len(spec.StartModel) == 0 && !d.Family.Has(capability.Trainer)
 	// Scorecards rule out devices, public validation rows, and basket recommenders, which already
 	// validate on their newest baskets.
-	return protocol.OwnBacktests.In(s.Speaks()) && d.AllowsScorecards() && !d.Guarded() && fromScratch &&
+	return protocol.OwnBacktests.In(s.Speaks()) && d.AllowsScorecards() && fromScratch &&
 		len(spec.Schema) > 0 && jobspec.Publishes(spec) && spec.Rounds > 0 && spec.BudgetRounds == 0
 }
 
