@@ -81,7 +81,11 @@ func predictExample(
 			enough && !c.Required || schema.Problem().UsesLog() && !c.Feature() {
 			continue
 		}
-		if value := exampleValue(c, known.Inputs[i].Datatype); value != nil {
+		value := exampleValue(c, known.Inputs[i].Datatype)
+		if schemas.HashesSpelling(table, &c) { // the table may write numbers as 1 or as 1.0
+			value = exampleOwner
+		}
+		if value != nil {
 			e.Inputs = append(e.Inputs, tensor{c.Name, known.Inputs[i].Datatype, []int{1}, []any{value}})
 		}
 	}
