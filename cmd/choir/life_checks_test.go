@@ -114,8 +114,11 @@ type lifeRelease struct {
 		Metrics   map[string]float64
 	}
 
-	rows     []*rawRow // rows on which the release was evaluated
-	mustBeat string    // digest of the model that the release replaced automatically
+	rows []*rawRow // rows on which the release was evaluated
+	// shownRows are those of the rows that the release's metrics cover. A masked network's metrics omit the
+	// nodes without a complete fixed set.
+	shownRows []*rawRow
+	mustBeat  string // digest of the model that the release replaced automatically
 	// mayCut is true if the release may have been evaluated on the newest rows only, because its
 	// job trained on recent rows only or has many rows.
 	mayCut bool
@@ -245,15 +248,19 @@ func (l *life) checkApproved(r lifeRelease) {
 func (l *life) withOrigin(r lifeRelease) lifeRelease {
 	job := l.jobs[r.Job]
 	r.rows = job.public
+	r.shownRows = job.public
 	if r.From > 0 {
-		r.rows, r.mayCut = l.release(r.From).rows, l.release(r.From).mayCut
+		from := l.release(r.From)
+		r.rows = from.rows
+		r.shownRows = from.shownRows
+		r.mayCut = from.mayCut
 		return r
 	}
 	served := l.last(lifeRelease.isPublished)
 	if job.recurs && served.Version > 0 && !served.Recalled && served.digest() != job.replaces {
 		r.mustBeat = served.digest()
 	}
-	measured, forgot := l.lastCohort(r)
+	measured, shown, forgot := l.lastCohort(r)
 	if l.kind.hasOrders() && r.isLive() {
 		m := l.modelOf("model pull m --variant float32 --version %d", r.Version)
 		if m == nil {
@@ -277,6 +284,9 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 			repeated := !job.repeats && slices.Contains(row.history, value)
 			if !repeated && (!listed || slices.Contains(l.values[job.growth], value)) {
 				r.rows = append(r.rows, row)
+				if shown[s.name] {
+					r.shownRows = append(r.shownRows, row)
+				}
 			}
 		}
 	}
@@ -284,35 +294,61 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 	return r
 }
 
-// lastCohort returns the nodes that counted in the last round before a release. It also reports
+// lastCohort returns the nodes that counted in the last round before a release, and those whose
+// evaluations were summed. It also reports
 // whether the job had by then planned a run on the newest rows only. A later run that includes the
 // older rows again is still evaluated on the newest rows.
-func (l *life) lastCohort(r lifeRelease) (_ map[string]bool, forgot bool) {
+func (l *life) lastCohort(r lifeRelease) (_, _ map[string]bool, forgot bool) {
 	file, err := os.ReadFile(l.exportLog())
 	l.must(err)
 	bundle, err := audit.DecodeBundle(file)
 	l.must(err)
 	records, err := bundle.Decoded()
 	l.must(err)
-	counted := map[string]map[string]bool{} // by job
+	counted := map[string]map[string]bool{} // by job, like the next three
+	shown := map[string]map[string]bool{}
+	cohorts := map[string][]string{}
+	groups := map[string][][]string{} // only if they are not fixed sets themselves
 	for _, record := range records {
 		switch x := record.(type) {
 		case *audit.RunPlanned:
 			forgot = forgot || x.Job == r.Job && x.Train != audit.Window{}
 		case *audit.RoundOpened:
 			counted[x.Job] = map[string]bool{}
+			shown[x.Job] = counted[x.Job]
+			cohorts[x.Job] = x.Cohort
+			delete(groups, x.Job)
+		case *audit.GroupsFixed:
+			if x.InSets && !x.Whole {
+				groups[x.Job] = x.Members(cohorts[x.Job])
+			}
+		case *audit.GroupsCounted:
+			if groups[x.Job] != nil {
+				shown[x.Job] = membersOfSets(groups[x.Job], x)
+			}
 		case *audit.BatchAccepted:
 			for _, u := range x.Accepted {
 				counted[x.Job][u.Node] = true
 			}
 		case *audit.Released:
 			if x.Version == r.Version {
-				return counted[r.Job], forgot
+				return counted[r.Job], shown[r.Job], forgot
 			}
 		}
 	}
 	l.failf(ruleVerifies, "release %d has no record", r.Version)
-	return nil, false
+	return nil, nil, false
+}
+
+// membersOfSets returns the members of the fixed sets whose evaluations a round has counted.
+func membersOfSets(groups [][]string, counted *audit.GroupsCounted) map[string]bool {
+	members := map[string]bool{}
+	for i, sets := range counted.Sets {
+		for k, name := range groups[counted.Groups[i]-1] {
+			members[name] = slices.ContainsFunc(sets, func(set uint64) bool { return set>>k&1 == 1 })
+		}
+	}
+	return members
 }
 
 func (l *life) serving(s *lifeShop) node.ModelInUse {
@@ -452,16 +488,19 @@ func (l *life) checkMetrics(r lifeRelease) {
 		if !v.Published || l.checked[key] || r.judgedOnFewer() {
 			continue
 		}
-		got, ok := l.metric(v.Digest, r.rows)
+		if len(r.shownRows) == 0 && len(r.rows) > 0 && len(v.Metrics) == 0 {
+			continue
+		}
+		got, ok := l.metric(v.Digest, r.shownRows)
 		if !ok {
 			continue
 		}
 		l.checked[key] = true
 		l.counts["metrics compared"]++
 		if told := v.Metrics[l.kind.metric]; !(math.Abs(got-told) <= metricSlack) ||
-			int(v.Metrics["examples"]) != len(r.rows) {
+			int(v.Metrics["examples"]) != len(r.shownRows) {
 			l.failf(ruleMetric, "release %d reports %s %.3f on %v rows, and serves %.3f on %d", r.Version,
-				l.kind.metric, told, v.Metrics["examples"], got, len(r.rows))
+				l.kind.metric, told, v.Metrics["examples"], got, len(r.shownRows))
 		}
 	}
 }

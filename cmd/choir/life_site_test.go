@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -81,6 +82,8 @@ type lifeShop struct {
 	alone             bool         // true if the shop trains local models
 	replaced          []string     // values that corrections have overwritten
 	withholds         bool         // true if the shop's schema marks no column as shareable
+
+	failure atomic.Pointer[lifeFailure] // nil unless the shop is about to fail
 }
 
 type lifeImport struct {
@@ -312,6 +315,7 @@ func (l *life) switchOn(s *lifeShop) {
 		Now:  time.Now,
 		Rand: testseed.Reader(l.t, s.name), Listener: s.port, Trainer: file.Trainer,
 		Chance: protect.FromStream(testseed.Reader(l.t, s.name))}
+	deps.Observe.Step = s.failInStep
 	if s.knows != l.address {
 		s.knows = l.address
 		l.enrol(cfg, deps)

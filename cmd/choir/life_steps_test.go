@@ -34,6 +34,7 @@ var lifeOperations = []lifeOperation{
 	{"recur with masks", 1, func(l *life) bool {
 		return l.submit("privacy: {updates: masked}\nevery: 3m")
 	}},
+	{"recur with masks while shops come and go", 1, (*life).churn},
 	{"train with the codec", 4, (*life).submitCoded},
 	{"train with few bits", 1, func(l *life) bool {
 		return l.submit("compression: {bits: 11, rounding: stochastic}")

@@ -23,6 +23,7 @@ import (
 //	life_requests_test.go actions that filter recommendations or send feedback in parts
 //	life_tables_test.go   actions that import rows again, erase customers and let rows expire
 //	life_masks_test.go    actions that use or require secure aggregation
+//	life_churn_test.go    the action in which shops come and go, and fail in mid-round
 //	life_query_test.go    the action that runs a query on the fleet
 //	life_recall_test.go   recalls, as actions and as separate tests
 //	life_change_test.go   a test in which a recurring job trains on recent rows only
@@ -46,7 +47,8 @@ const lifeSteps, orderSteps = 24, 30
 var lifeEvidence = []string{"labels matured", "splits compared", "straddling rows skipped",
 	"histories compared", "purchases compared", "local items offered", "basket models compared",
 	"rare pairs dropped", "values added", "train privately on orders", "move a node", "update a job",
-	"restore rows", "masked updates after a move", "lose a machine", "jobs regrouped"}
+	"restore rows", "masked updates after a move", "lose a machine", "jobs regrouped",
+	"runs decided under churn"}
 
 // lifeOnly lists the steps to replay with full logs, such as "0,4,7". Empty means all steps.
 func lifeOnly() string { return tier.Setting("STEPS") }
@@ -123,6 +125,9 @@ func drawLife(seed uint64) (steps []lifeStep) {
 	}
 	if seed%5 == 1 {
 		early[12], early[13] = "train a canary", "promote"
+	}
+	if seed%3 != 0 {
+		early[0] = "recur with masks while shops come and go"
 	}
 	if seed%3 == 0 {
 		for i, name := range []string{"recur with masks", "move a node", "wait", "lose a machine",

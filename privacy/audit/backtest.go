@@ -25,6 +25,7 @@ func (j *jobHistory) endBacktest(rounds uint64) bool {
 		j.model = [32]byte{}
 		clear(j.roundModels)
 	}
+	j.hasStatistics = false // the terms of a backtest include statistics of all rows after it
 	j.recurred += rounds
 	j.unplanned = j.unplanned || rounds > 0
 	return rounds <= j.terms.Rounds+j.added

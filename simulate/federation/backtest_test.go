@@ -193,7 +193,6 @@ func TestJobsWithoutABacktest(t *testing.T) {
 		tries  bool
 	}{
 		"too few rows": {1, impersonal, true},
-		"masked":       {10, withMasks, false},
 		"private": {10, func(d *job.Description) {
 			d.Privacy.Protect = "example"
 			d.Privacy.Epsilon = 8
