@@ -26,7 +26,7 @@ func (l *life) churn() bool {
 		return false
 	}
 	name := l.jobName()
-	keys := l.kind.weak[0] + "\nprivacy: {updates: masked}\nevery: 3m"
+	keys := "rounds: 3\nprivacy: {updates: masked}\nevery: 3m"
 	if !l.submitAs(name, l.growth(), keys) {
 		return false
 	}

@@ -292,7 +292,7 @@ func TestAMaskedNetworkWithoutACompleteSet(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 2, 1, 4, func(s *shops) {
 		s.submitNetwork(s.cfg.Schema, withMasks, func(d *job.Description) {
-			d.Every = 10 * time.Minute
+			d.Every = 3 * time.Minute
 			d.Rounds = 100
 			d.StopEarly = job.StopEarly{Patience: 3, MinGain: .002}
 			d.Release = "best"
@@ -309,9 +309,9 @@ func TestAMaskedNetworkWithoutACompleteSet(t *testing.T) {
 		measured := s.job("job")
 		s.takeOffline(NodeName(3))
 		var kept bool
-		for range 3 {
+		for i := 0; i < 8 && !kept; i++ { // every seventh run starts from scratch
 			for _, name := range s.Nodes()[:3] {
-				s.addReturns(name, 1600, 1.5)
+				s.addReturns(name, 200, 1.5)
 			}
 			runs = s.afterTrials(s.endedRun("job", runs+1).Number)
 			kept = kept || s.job("job").Plan.GetNewWeights()

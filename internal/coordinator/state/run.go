@@ -226,7 +226,8 @@ func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reaso
 	}
 	r := &j.Runs
 	served, _ := t.Baseline(spec)
-	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: now}
+	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: now,
+		Estimated: j.Declared().Differences}
 	run.Winner, run.Served, _ = j.WinnerPlace(spec)
 	// The losses of a model that the job does not continue say nothing about the job's rows.
 	run.Served = run.Served && !j.Closed(spec.Rounds+1).HasRival

@@ -27,6 +27,8 @@ type Run struct {
 	Served   bool  `json:",omitempty"` // whether the last of Review.Models is the served release
 	Released bool  `json:",omitempty"`
 	Ended    int64 `json:",omitempty"` // in Unix milliseconds
+	// Estimated is true if the run was decided by differences, and so may count without a review.
+	Estimated bool `json:",omitempty"`
 }
 
 // Tried records the outcome of a trial.
@@ -57,11 +59,14 @@ func (m *Memory) End(p Plan, r Run) {
 		m.Renewal.Since++
 		m.Window.Since++
 	}
-	if r.Review == nil || p.Trial && !r.Released {
+	if r.Review == nil && !r.Estimated || p.Trial && !r.Released {
 		return
 	}
-	m.ServedRows, m.SinceScratch = r.Review.WindowRows, m.SinceScratch+1
-	if p.FromScratch || p.NewWeights || m.ScratchRows == 0 {
+	m.SinceScratch++
+	if r.Review != nil {
+		m.ServedRows = r.Review.WindowRows
+	}
+	if p.FromScratch || p.NewWeights || m.ScratchRows == 0 && r.Review != nil {
 		m.ScratchRows, m.SinceScratch = m.ServedRows, 0
 	}
 }

@@ -67,7 +67,8 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 func (p Past) next(now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
-		return Plan{Train: p.Train, Validation: p.Train}, due
+		retrains := due && p.Estimated && p.Restarts && p.SinceScratch >= maxWarmStarts
+		return Plan{Train: p.Train, Validation: p.Train, FromScratch: retrains}, due
 	case due:
 		return Plan{Train: p.Train, Validation: p.validationWindow(p.Ended),
 			FromScratch: p.needsRetraining()}, true
