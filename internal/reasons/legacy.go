@@ -73,13 +73,15 @@ var frozen = map[Code]string{
 	FixAwaitNodes: "it waits for %s: nodes stop counting after %s, or at once by choir " +
 		"cluster revoke NAME",
 
-	NotReleased:    "the release before stays: %s",
-	NoMetric:       "the validation rows gave no %s of the new model",
-	NotBetter:      "%s %s, the new model has %s",
-	TooFewReviews:  "the new model must win clearly, and too few nodes have compared it row by row",
-	WorseForNodes:  "the new model is clearly worse for %s of %s nodes; %s",
-	LossNotLower:   "%s; on the newest %s validation rows its loss is %s",
-	MetricDegraded: "%s, which is clearly worse, although its loss is not",
+	NotReleased:       "the release before stays: %s",
+	NoMetric:          "the validation rows gave no %s of the new model",
+	NotBetter:         "%s %s, the new model has %s",
+	TooFewReviews:     "the new model must win clearly, and too few nodes have compared it row by row",
+	WorseForNodes:     "the new model is clearly worse for %s of %s nodes; %s",
+	LossNotLower:      "%s; on the newest %s validation rows its loss is %s",
+	MetricDegraded:    "%s, which is clearly worse, although its loss is not",
+	DiffersFromServed: "within nodes, the new model's %s is %s than that of the release in use",
+	GainTooSmall:      "%s, and its loss is %s",
 	TooFewBackers: "only %s of the %s nodes behind it have judged the " +
 		"new model, and half must; %s",
 	WorseForRows: "the new model is clearly worse for %s of %s nodes, which have most of the %s " +

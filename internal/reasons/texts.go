@@ -138,8 +138,6 @@ var texts = map[Code]string{
 	NotBetter:   "pooled %s is %s for the release in use and %s for the new model",
 	TooFewReviews: "the new model must be clearly better, " +
 		"but too few nodes have compared the models row by row",
-	DiffersFromServed: "within nodes, the new model's %s is %s than that of the release in use",
-	GainTooSmall:      "%s, and its loss is %s",
 	TrailsWithinNodes: "it is clearly worse than %s: within nodes, its %s is %s",
 	NoCompleteSet:     "the release passed the gate, but has no metrics, because no fixed set was complete",
 	LossNotLower:      "%s; on the newest %s validation rows, the new model's loss is %s",

@@ -177,7 +177,8 @@ func (s *shops) failOnce(name, step string, skip uint64) (failed func() bool) {
 		if m.node != name || m.step != step {
 			return
 		}
-		if reached <- (struct{}{}); uint64(len(reached)) == skip+1 {
+		reached <- struct{}{}
+		if uint64(len(reached)) == skip+1 {
 			s.lines[name].Cut(time.Minute)
 		}
 	})

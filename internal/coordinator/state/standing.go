@@ -49,7 +49,7 @@ func (r *Release) validationStanding(hasSchema bool) *choirv1.Standing {
 	e, out := r.Variants[0].Evaluation, &choirv1.Standing{}
 	why := baseline.WhyUnknown(r.MadeUp)
 	if r.Unmeasured {
-		why = reasons.New(reasons.NoCompleteSet)
+		why = baseline.WhyUnmeasured()
 	}
 	if r.Log() != nil && e.Examples > 0 {
 		out.Metric, out.Baseline, why = scorecard.CompareBaskets(e.Examples, e.Sums)

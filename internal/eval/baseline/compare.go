@@ -97,6 +97,9 @@ func WhyUnknown(synthetic bool) *reasons.Reason {
 	return reasons.New(reasons.BaselineUnknown)
 }
 
+// WhyUnmeasured explains why a masked network's release has no metrics.
+func WhyUnmeasured() *reasons.Reason { return reasons.New(reasons.NoCompleteSet) }
+
 // beatenBy reports whether a model clearly beats the baseline on its primary metric, which has the
 // given key. Accuracy cannot see rare classes, so such a model may also win by its cross entropy.
 func (b Metrics) beatenBy(key string, value, loss float64) (byMetric, byLoss bool) {
