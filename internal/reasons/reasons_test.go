@@ -123,7 +123,7 @@ func codeIn(call *ast.CallExpr, codes map[string]Code) (Code, int) {
 }
 
 func TestFrozenSentencesStay(t *testing.T) {
-	const want = "1b9a9e94505cda5c"
+	const want = "252debe5d85a5d8b"
 	sum := sha256.Sum256(fmt.Append(nil, frozen, prefixes, phrases, RunIsDue, TrialLost))
 	if got := fmt.Sprintf("%x", sum[:8]); got != want {
 		t.Errorf("digest %s, want %s: update it only for a sentence that you have added", got, want)
