@@ -6,10 +6,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// backtestOf returns the backtest to store with a submitted job. It is dropped for a masked or
-// private job, whose protection does not cover it.
+// backtestOf returns the backtest to store with a submitted job. It is dropped for a private job,
+// whose epsilon does not cover it.
 func (c *Coordinator) backtestOf(req *choirv1.SubmitJobRequest) *choirv1.Backtest {
-	if jobspec.Declare(req.Spec).Guarded() {
+	if jobspec.Declare(req.Spec).Privacy.Protects() {
 		return nil
 	}
 	return req.Backtest

@@ -63,7 +63,7 @@ func TestBacktestsOfOtherClients(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := f.wait("c1", name, func(s *state.State) bool { return s.Jobs[name] != nil })
-			if got := s.Jobs[name].Backtest; (got.Rows == 812) != (name == "plain") {
+			if got := s.Jobs[name].Backtest; got.Rows != 812 {
 				t.Errorf("job %s stores %+v", name, got)
 			}
 		}

@@ -90,7 +90,7 @@ type Description struct {
 	// purpose of the job, shown to the officer who approves it and in the audit report
 	Purpose string `yaml:"purpose"`
 	// result of choir try on later rows, shown for the first release until it has live metrics.
-	// A job with it makes no backtest of its own. It is not sent for a masked or private job
+	// A job with it makes no backtest of its own. It is not sent for a private job
 	Backtest Backtest `yaml:"backtest"`
 	// release to continue training from, such as "purchase@3", or "purchase" for that model's
 	// newest release. The job inherits the release's architecture and inputs. A job with 0 rounds

@@ -370,3 +370,72 @@ func TestAMaskedJobMakesItsOwnBacktest(t *testing.T) {
 		})
 	}
 }
+
+// Two of five nodes have no validation rows, so a group of all five would have to send zeros.
+func TestNodesWithoutValidationRowsBlockNoMaskedRelease(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 4, 1, 5, func(s *shops) {
+		s.submitNetwork(s.cfg.Schema, withMasks, func(d *job.Description) { d.Every = 0 })
+		if run := s.endedRun("job", 1); run.Release != 1 {
+			s.t.Error(run)
+		}
+	}, withReturns(schemas.Boolean, 400, .3), func(_ *shops, cfg *FederationConfig) {
+		cfg.Parts[3].Validation = nil
+		cfg.Parts[4].Validation = nil
+	})
+}
+
+// With 70 nodes, there are two groups. A variant without nine tenths of its weights fails its gate.
+func TestDifferencesAreSummedOverGroups(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 5, 1, 70, func(s *shops) {
+		s.submitNetwork(s.cfg.Schema, withMasks, func(d *job.Description) {
+			d.Every = 0
+			d.Rounds = 2
+			d.Prune = 90
+		})
+		s.endedRun("job", 1)
+		rounds := s.job("job").Rounds
+		if r := rounds[2]; len(r.Masking.Groups) != 2 || r.Evaluation.Nodes != 70 || r.Evaluation.Examples != 0 {
+			s.t.Error(r)
+		}
+		published := map[string]bool{}
+		for _, v := range s.newestRecord().Variants {
+			published[v.Name] = v.Published
+		}
+		if !published["float32"] || !published["int8"] || published["pruned-int8"] {
+			s.t.Error(published)
+		}
+	}, withReturns(schemas.Boolean, 120, .3))
+}
+
+// A stored job waits for its set. An update ends that, but a restart still needs new statistics.
+func TestAStoredMaskedJobAdoptsDifferences(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 6, 1, 4, func(s *shops) {
+		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, smallNetwork, withMasks)})
+		runs := s.afterTrials(s.endedRun("job", 1).Number)
+		s.takeOffline(NodeName(3))
+		s.untilReason(5*time.Minute, "node-03", "fixed sets")
+		next := s.recurring(s.cfg.Schema, smallNetwork, withMasks)
+		next.Differences = true
+		if update := s.send(&choirv1.SubmitJobRequest{Update: next}); len(update.Changes) != 1 {
+			s.t.Error(update)
+		}
+		if run := s.endedRun("job", runs+1); run.Parties != 3 || run.Outcome == "failed" {
+			s.t.Error(run)
+		}
+		before := statisticsRounds(s.job("job"))
+		s.send(&choirv1.SubmitJobRequest{Update: next, Restart: true})
+		s.untilReason(5*time.Minute, "node-03", "fixed sets")
+		time.Sleep(time.Minute)
+		s.switchOn(NodeName(3))
+		s.until("new statistics", 5*time.Minute, func() bool {
+			time.Sleep(5 * time.Second)
+			return statisticsRounds(s.job("job")) > before
+		})
+		if status := s.job("job"); status.FailedRuns > 0 {
+			s.t.Error(status.Reason)
+		}
+	}, withReturns(schemas.Boolean, 400, .3))
+}

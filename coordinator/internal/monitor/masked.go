@@ -58,6 +58,7 @@ func (a *assessor) checkMasked(v *modelView) {
 	v.LiveRows, v.LiveNodes, v.lastRun = uint64(e.Examples), uint32(e.Nodes), e
 	rerun := v.release // so that the run's verdict needs as many rows as a release's
 	rerun.Variants = []state.Variant{{Evaluation: e}}
+	rerun.Unmeasured = false
 	standing := a.State.Standing(rerun)
 	v.LiveIsValidation, v.LiveScorecard, standing.Backtest = true, standing.Scorecard, nil
 	// Basket recommenders send no scorecard, but the run has a pooled baseline.

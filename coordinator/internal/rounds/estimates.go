@@ -7,6 +7,8 @@ import (
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/difference"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -62,11 +64,33 @@ func (rs *Rounds) keepsStatistics(ctx context.Context, s *state.State, j *state.
 const statisticsPatience = 10 * time.Second
 
 // checkStatisticsWait fails a run whose fixed sets have become incomplete since it planned new statistics.
-// The retry keeps the served model's.
+// The retry keeps the served model's. A run that needs new statistics for another reason waits.
 func checkStatisticsWait(s *state.State, j *state.Job, free []string, waited time.Duration) error {
-	if !j.Declared().Differences || len(nextWholeSets(j)) == 0 || j.Served.IsZero() ||
+	optional := j.Plan.Trial || j.Plan.Why == review.Due
+	if !j.Declared().Differences || len(nextWholeSets(j)) == 0 || j.Served.IsZero() || !optional ||
 		waited < statisticsPatience || countEvaluators(s, j, free) >= j.SmallestSet() {
 		return nil
 	}
 	return abandonf("no fixed set is complete, so the run cannot collect new statistics")
+}
+
+// withoutValidationRows returns the nodes that an evaluation round of differences must leave out, because
+// their groups would otherwise send zeros; see secagg.Group.Evaluates. It returns none if too few would
+// remain, so that the round can close without a result.
+func (m maskedAggregation) withoutValidationRows(roster *secagg.Roster) map[string]bool {
+	if !m.declared.Differences || m.initial.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		return nil
+	}
+	without := map[string]bool{}
+	for _, g := range roster.Groups {
+		for _, member := range g.Members {
+			if !member.Evaluated && !g.Evaluates(^secagg.Set(0)) {
+				without[member.Name] = true
+			}
+		}
+	}
+	if countMembers(roster)-len(without) < max(m.required(), secagg.MinGroup) {
+		return nil
+	}
+	return without
 }

@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"maps"
 	"slices"
 
 	"choir.example/fedavg"
@@ -55,6 +56,14 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 		sets.Fixed, sets.Former = j.Fixed, j.Former
 	}
 	k.roster, k.sets, k.leftOut = sets.Arrange(m.job, work, terms, nodes)
+	if without := m.withoutValidationRows(k.roster); len(without) > 0 {
+		isWithout := func(n *secagg.Announcement) bool { return without[n.Name] }
+		k.roster, k.sets, k.leftOut = sets.Arrange(m.job, work, terms,
+			slices.DeleteFunc(slices.Clone(nodes), isWithout))
+		for _, name := range slices.Sorted(maps.Keys(without)) {
+			k.leftOut = append(k.leftOut, secagg.LeftOut{Name: name, Reason: "it has no validation rows"})
+		}
+	}
 	m.reports.edit(m.job, func(r *stepReport) {
 		r.validates = map[string]bool{}
 		for _, n := range nodes {

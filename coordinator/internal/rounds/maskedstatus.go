@@ -96,7 +96,8 @@ func (rs *Rounds) MaskingReport(job string) *choirv1.MaskingReport {
 // because the sum could then reveal one node's result.
 func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 	k, err := m.setup.fixedKeys(ctx, r)
-	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || r.Masks.Apart() {
+	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS ||
+		r.Masks.Apart() && !m.declared.Differences {
 		return
 	}
 	blind, text := 0, ""

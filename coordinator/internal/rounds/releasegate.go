@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -80,7 +81,7 @@ func (rs *Rounds) passGate(
 	case r.absent:
 		why = releasegate.Check(p.Task, own, nil)
 	case evaluated && !p.Declared.Synthetic:
-		why = releasegate.Check(p.Task, own, &served)
+		why = cmp.Or(releasegate.Check(p.Task, own, &served), whyNotOnRecentRows(s.Jobs[cmd.Job], r.Release))
 	case r.incomparable != "":
 		why = reasons.New(reasons.NotCompared, r.Version, r.incomparable)
 	default:
@@ -89,6 +90,17 @@ func (rs *Rounds) passGate(
 	cmd.Gate = &choirv1.GateDecision{Newest: r.Version}
 	cmd.Gate.Reason, cmd.Gate.Cause = reasonpb.Encode(why.Shorten(state.MaxReason / 4))
 	return nil
+}
+
+// whyNotOnRecentRows holds the model of a masked network that would replace another job's release of
+// recent rows, if no fixed set has compared the two on those rows.
+func whyNotOnRecentRows(j *state.Job, served state.Release) *reasons.Reason {
+	if !j.Declared().Differences || !j.Declared().NodesEvaluate || j.Review != nil ||
+		served.Job == j.Name || served.Train.All() || !j.Plan.Validation.All() {
+		return nil
+	}
+	return reasons.New(reasons.NotCompared, served.Version,
+		"it was trained on recent rows only, and a comparison on those needs a complete fixed set")
 }
 
 // withRival appends the served model to a job's candidates, unless it is among them or is not to be

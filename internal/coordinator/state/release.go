@@ -295,8 +295,7 @@ func (t *transition) applyGate(
 // violation is gate.Violation for evaluations, which may be estimates.
 func violation(labelTask task.Task, name string, float, own Evaluation, ppm int64) string {
 	why := gate.Violation(labelTask, name, new(float.counts()), new(own.counts()), own.Distance, ppm)
-	agrees := gate.Violation(labelTask, name, &model.Evaluation{}, &model.Evaluation{}, own.Distance, ppm) == ""
-	if why != "" && agrees && own.estimate {
+	if why != "" && own.estimate && gate.Disagreement(name, own.Distance, ppm) == "" {
 		return "within nodes, its cross entropy exceeds that of float32 by more than the gate allows"
 	}
 	return why

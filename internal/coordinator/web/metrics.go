@@ -115,6 +115,9 @@ func latestEvaluation(rounds []*state.Round) state.Evaluation {
 // One chart shows the first metric in the task's list that has any values. The other shows the last
 // metric in that list.
 func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
+	if charts = estimatedCurves(labelTask, rounds); charts != nil {
+		return charts
+	}
 	all := labelTask.Figures()
 	lines := make([]plot.Line, len(all))
 	for _, r := range rounds {
@@ -142,6 +145,32 @@ func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []templa
 			// in it.
 			charts = append(charts, template.HTML(c.SVG()))
 		}
+	}
+	return charts
+}
+
+// estimatedCurves is learningCurves for a masked network, whose training rounds have only differences.
+func estimatedCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
+	var titles []string
+	lines := map[string]plot.Line{}
+	for _, r := range rounds {
+		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || len(r.Estimates) == 0 {
+			continue
+		}
+		for _, f := range r.TrainingStatus(labelTask).Figures {
+			l, known := lines[f.Title]
+			if !known {
+				titles = append(titles, f.Title)
+			}
+			l.X = append(l.X, float64(r.Number))
+			l.Y = append(l.Y, float64(f.Millionths)/1e6)
+			lines[f.Title] = l
+		}
+	}
+	for _, title := range titles {
+		c := plot.Chart{Title: strings.ToUpper(title[:1]) + title[1:], XLabel: "round",
+			Lines: []plot.Line{lines[title]}}
+		charts = append(charts, template.HTML(c.SVG())) // SVG escapes all text
 	}
 	return charts
 }

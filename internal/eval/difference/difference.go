@@ -42,6 +42,8 @@ type Report struct {
 	Models []Model
 	// Reviews holds a result for each model that the round compares row by row.
 	Reviews []Review
+	// Step is the smallest possible change of the metric; see MetricStep.
+	Step float64
 	// Stats holds the first model's column statistics, which set the unit of a numeric label.
 	Stats *schemas.Statistics
 }
@@ -102,6 +104,22 @@ func ErrorsOf(stats *schemas.Statistics, e *model.Evaluation) Errors {
 		}
 	}
 	return errors
+}
+
+// MetricStep returns the amount of which an evaluation's accuracy or AUC is a multiple. It reveals the
+// number of rows, so Layout.Encode hides it.
+func MetricStep(stats *schemas.Statistics, e *model.Evaluation) float64 {
+	switch kindOf(stats) {
+	case schemas.Numeric:
+		return 0
+	case schemas.Category:
+		return 1 / float64(e.Examples)
+	}
+	rare := e.EffectiveSampleSize()
+	if rare == 0 {
+		return 0
+	}
+	return 1 / float64(rare*(e.Examples-rare))
 }
 
 const million = 1e6

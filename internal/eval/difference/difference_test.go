@@ -109,6 +109,32 @@ func TestNumbersAreBlurred(t *testing.T) {
 	}
 }
 
+// A variant gets one more of 137 rows wrong at a single node. The sum must not give that number.
+func TestOneRowDoesNotRevealTheRowCount(t *testing.T) {
+	l := Layout{Models: 2, Reviews: 1}
+	report := Report{Models: []Model{{Errors: Errors{Metric: 20. / 137}}, {Errors: Errors{Metric: 21. / 137}}},
+		Reviews: []Review{{}}, Step: 1. / 137, Stats: statistics(t, schemas.Boolean, 0, 1)}
+	var rows []float64
+	for secret := range byte(100) {
+		rows = append(rows, 640/l.decode(l.Encode(report, 640, [32]byte{1: secret})).models[1].excess.Metric)
+	}
+	if slices.Min(rows) > 100 || slices.Max(rows) < 240 {
+		t.Errorf("the sum implies %.0f to %.0f rows", slices.Min(rows), slices.Max(rows))
+	}
+}
+
+// After a drift, the constant's error exceeds the label's variance. Better models must still look better.
+func TestATrainingCurveHasNoFloor(t *testing.T) {
+	round := Round{Stats: statistics(t, schemas.Numeric, 2, 8)}
+	rmse := func(squared float64) int64 {
+		report := training(Errors{1.5, 1.5}, Errors{squared, squared})
+		return estimate(t, Layout{Models: 1}, round, node{report, 100})[0].Metric
+	}
+	if rmse(.2) >= rmse(.3) {
+		t.Error(rmse(.2), rmse(.3))
+	}
+}
+
 func gains(n int, mean float64) (s eval.Sample) {
 	for i := range n {
 		s.Add(mean + float64(i%2*2-1))

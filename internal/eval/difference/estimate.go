@@ -127,7 +127,8 @@ func (e *estimator) rareRows() int64 {
 func (e *estimator) metric(errors Errors) int64 {
 	switch {
 	case e.kind == schemas.Numeric:
-		return millionths(math.Sqrt(max(errors.Metric, 0)))
+		// In a training round, the rough level can be negative.
+		return millionths(math.Copysign(math.Sqrt(math.Abs(errors.Metric)), errors.Metric))
 	case e.kind == schemas.Boolean && e.rareRows() == 0:
 		return task.Unknown
 	}
@@ -187,4 +188,6 @@ func (e *estimator) comparison(r reviewSums) *choirv1.ModelReview {
 			Squares: int64(math.Ceil((n - 1 + t*t) * eval.Grid))}}
 }
 
-func millionths(x float64) int64 { return int64(math.Round(min(max(x, -maxValue), maxValue) * million)) }
+func millionths(x float64) int64 {
+	return int64(math.Round(min(max(x, -maxValue), maxValue) * million))
+}

@@ -136,6 +136,7 @@ func (l Layout) Encode(r Report, weight int64, secret [32]byte) (numbers []int64
 		if i == 0 {
 			excess = m.plus(r.Constant, -1)
 		}
+		excess.Metric = eval.Dither(excess.Metric, r.Step, secret)
 		deviation, spread := m.Distance.Means()
 		s.models[i] = modelSums{excess: Errors{mean(excess.Metric), mean(excess.Loss)},
 			deviation: mean(deviation), spread: mean(spread)}
@@ -143,6 +144,7 @@ func (l Layout) Encode(r Report, weight int64, secret [32]byte) (numbers []int64
 	for i, own := range r.Reviews {
 		to := &s.reviews[i]
 		lead, leadVariance := leadOf(own, r.Stats, secret)
+		lead[0] = eval.Dither(lead[0], r.Step, secret)
 		for k := range lead {
 			to.lead[k] = mean(lead[k])
 			to.leadVariance[k] = variance(leadVariance[k])

@@ -64,16 +64,8 @@ const (
 func Violation(
 	labelTask task.Task, name string, full, variant *model.Evaluation, distance uint32, gate int64,
 ) string {
-	if gate >= million {
-		return ""
-	}
-	factor := int64(copyFactor)
-	if name == model.VariantStudent || name == model.VariantStudentInt8 {
-		factor = studentFactor
-	}
-	if limit := max(factor*gate, 1); int64(distance) > limit {
-		return fmt.Sprintf("agreement %s; the gate wants %s", decimal(million-int64(distance)),
-			decimal(million-limit))
+	if why := Disagreement(name, distance, gate); why != "" || gate >= million {
+		return why
 	}
 	if !hasCrossEntropy(labelTask) || full.Examples == 0 || variant.Examples == 0 {
 		return ""
@@ -91,6 +83,20 @@ func Violation(
 	return fmt.Sprintf("cross entropy %s against %s; the gate allows %s",
 		variantLoss.FloatString(4),
 		fullLoss.FloatString(4), limit.FloatString(4))
+}
+
+// Disagreement is the part of Violation that checks agreement.
+func Disagreement(name string, distance uint32, gate int64) string {
+	factor := int64(copyFactor)
+	if name == model.VariantStudent || name == model.VariantStudentInt8 {
+		factor = studentFactor
+	}
+	limit := max(factor*min(gate, million), 1)
+	if int64(distance) <= limit {
+		return ""
+	}
+	return fmt.Sprintf("agreement %s; the gate wants %s", decimal(million-int64(distance)),
+		decimal(million-limit))
 }
 
 // hasCrossEntropy reports whether the quality gate should check the cross entropy for this task. It

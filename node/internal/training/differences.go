@@ -22,7 +22,8 @@ func (w *Trainer) addDifferences(
 	if _, err := w.rows.Evaluate(stats, labels, labels, s.Network.Outputs()); err != nil {
 		return err
 	}
-	report := difference.Report{Stats: stats, Constant: labels.Errors(first)}
+	report := difference.Report{Stats: stats, Constant: labels.Errors(first),
+		Step: difference.MetricStep(stats, first)}
 	for i := range u.Evaluations {
 		m := difference.Model{Skipped: u.Evaluations[i].Examples < first.Examples}
 		if !m.Skipped {

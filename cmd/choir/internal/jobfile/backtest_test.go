@@ -30,7 +30,8 @@ func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
 		"": {Metric: "auc", Value: 861_000, Baseline: 500_000, Rows: 812, From: "2026-05-01",
 			Verdict: "better", AveragePrecision: 400_000, BaselinePrecision: 20_000},
 
-		"privacy: {updates: masked}\n":              nil,
+		"privacy: {updates: masked}\n": {Metric: "auc", Value: 861_000, Baseline: 500_000, Rows: 812,
+			From: "2026-05-01", Verdict: "better", AveragePrecision: 400_000, BaselinePrecision: 20_000},
 		"privacy: {protect: example, epsilon: 3}\n": nil,
 	} {
 		with, err := read(keys + backtest)

@@ -202,8 +202,8 @@ func newSubmission(
 	if s.Backtest, err = j.Backtest.Message(); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
-	// The backtest was computed from the rows without noise or masks.
-	if jobspec.Declare(s.Spec).Guarded() {
+	// The backtest was computed from the rows without noise.
+	if j.Privacy.Protects() {
 		s.Backtest = nil
 	} else if j.Backtest.Stale(s.schema) {
 		s.Backtest = nil

@@ -49,7 +49,7 @@ type windowView struct {
 func newRunView(s *choirv1.JobStatus) *runView {
 	p := review.PlanOf(s.Plan)
 	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Validation),
-		FromScratch: p.FromScratch,
+		FromScratch: p.FromScratch || p.NewWeights,
 		Trial:       p.Trial, Lost: slices.Contains(s.Notes, review.TrialLost), Failed: s.FailedRuns}
 	if p.Why != review.Due {
 		v.Why = p.Why
