@@ -416,7 +416,7 @@ func TestAStoredMaskedJobAdoptsDifferences(t *testing.T) {
 		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, smallNetwork, withMasks)})
 		runs := s.afterTrials(s.endedRun("job", 1).Number)
 		s.takeOffline(NodeName(3))
-		s.untilReason(5*time.Minute, "node-03", "fixed sets")
+		s.untilReason(5*time.Minute, NodeName(3), "fixed sets")
 		next := s.recurring(s.cfg.Schema, smallNetwork, withMasks)
 		next.Differences = true
 		if update := s.send(&choirv1.SubmitJobRequest{Update: next}); len(update.Changes) != 1 {
@@ -427,7 +427,7 @@ func TestAStoredMaskedJobAdoptsDifferences(t *testing.T) {
 		}
 		before := statisticsRounds(s.job("job"))
 		s.send(&choirv1.SubmitJobRequest{Update: next, Restart: true})
-		s.untilReason(5*time.Minute, "node-03", "fixed sets")
+		s.untilReason(5*time.Minute, NodeName(3), "fixed sets")
 		time.Sleep(time.Minute)
 		s.switchOn(NodeName(3))
 		s.until("new statistics", 5*time.Minute, func() bool {
