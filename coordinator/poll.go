@@ -141,6 +141,8 @@ func (c nodesService) pollReply(
 		// Without a cap, the texts are empty and give 0.
 		reply.CapEpsilon, _ = strconv.ParseFloat(s.Policy.Epsilon, 64)
 		reply.CapDelta, _ = strconv.ParseFloat(s.Policy.Delta, 64)
+	} else {
+		reply.MaskRules = monitor.MaskRules(s)
 	}
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
 	reply.Shareable = shareableFor(s, node, req.Keeps, c.deps.Now())

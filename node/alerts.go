@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/overview"
 	"choir.example/node/internal/acceptance"
+	"choir.example/node/store"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -34,16 +35,31 @@ func (n *Node) alerts() []Alert {
 	}
 	tables, _ := n.tables.All() // tables that cannot be opened count as damage
 	for _, table := range tables {
-		for _, w := range table.StuckLabels() {
-			all = append(all,
-				Alert{Code: overview.Labels, Table: w.Table, Text: w.Text}.WithFix(w.Fix))
-		}
+		all = append(all, labelAlerts(table)...)
 	}
+	all = append(all, n.modelAlerts(n.schemasByModel())...)
+	codes := alerts.NodeCodes()
+	slices.SortStableFunc(all, func(a, b Alert) int {
+		return cmp.Or(slices.Index(codes, a.Code)-slices.Index(codes, b.Code),
+			cmp.Compare(a.Model, b.Model))
+	})
+	return all
+}
+
+func labelAlerts(table *store.Store) (all []Alert) {
+	for _, w := range table.StuckLabels() {
+		all = append(all, Alert{Code: overview.Labels, Table: w.Table, Text: w.Text}.WithFix(w.Fix))
+	}
+	return all
+}
+
+// modelAlerts returns the alerts of the given served models.
+func (n *Node) modelAlerts(models map[string]*schemas.Schema) (all []Alert) {
 	validation := map[string]*livequality.Headline{}
 	for _, r := range n.evaluator.Results() {
 		validation[r.Model] = r.Headline()
 	}
-	for name, schema := range n.schemasByModel() {
+	for name, schema := range models {
 		live := n.live.Alerts(name, schema.Name, validation[name])
 		if stale := n.staleHistory(name, schema); stale != nil {
 			all = append(all, *stale)
@@ -51,11 +67,6 @@ func (n *Node) alerts() []Alert {
 		}
 		all = append(all, live...)
 	}
-	codes := alerts.NodeCodes()
-	slices.SortStableFunc(all, func(a, b Alert) int {
-		return cmp.Or(slices.Index(codes, a.Code)-slices.Index(codes, b.Code),
-			cmp.Compare(a.Model, b.Model))
-	})
 	return all
 }
 

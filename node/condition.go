@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/platform/diskspace"
 	"choir.example/node/internal/livemetrics"
@@ -24,6 +25,7 @@ type reportPermission struct {
 	// permission applies only to those versions.
 	releases  map[string]uint64
 	protected []string
+	masks     *choirv1.MaskRules // nil before protocol 7
 	at        time.Time
 }
 
@@ -34,13 +36,14 @@ const permissionTTL = 3 * time.Minute
 
 func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	n.permission.Store(&reportPermission{reply.Figures, req.Versions, reply.ProtectedModels,
-		time.Now()})
+		reply.MaskRules, time.Now()})
 	if req.Keeps != nil { // a poll during a task lists no jobs
 		n.trainer.Columns.AllowProposals(reply.Shareable)
 	}
 	for _, name := range reply.ProtectedModels {
 		n.live.Withhold(name, req.Versions[name])
 	}
+	n.withholdSilencedReleases()
 }
 
 // withholdsMetrics reports whether the node's own settings, or the last poll reply, forbid
@@ -48,6 +51,11 @@ func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollRep
 func (n *Node) withholdsMetrics() bool {
 	p := n.permission.Load()
 	return n.withheldReason() != "" || p != nil && !p.metricsAllowed
+}
+
+// withholdsFigures is like withholdsMetrics for the rows that a schema reads.
+func (n *Node) withholdsFigures(schema *schemas.Schema) bool {
+	return n.withholdsMetrics() || n.trainer.ProtectsRows(schema)
 }
 
 // mayReportDataMetrics reports whether the node may currently send metrics about its rows.
@@ -62,7 +70,7 @@ func (n *Node) mayReportDataMetrics() bool {
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
 	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
-		p.releases[model] == version && !slices.Contains(p.protected, model)
+		p.releases[model] == version && !slices.Contains(p.protected, model) && !n.silencesModel(model)
 }
 
 // modelReports returns the list of releases that the node reports in a poll. A node may keep
@@ -75,9 +83,9 @@ func (n *Node) modelReports() []*choirv1.ModelReport {
 	// The VerifiedOnly flag tells the coordinators that the node's rows are protected (see
 	// Trainer.ProtectsRows). Clear it if the rows are not protected and the node is merely waiting
 	// for permission to report metrics.
-	if !p.isValid() && !n.trainer.ProtectsRows() {
+	if !p.isValid() {
 		for _, m := range reports {
-			m.VerifiedOnly = false
+			m.VerifiedOnly = n.silencesModel(m.Model)
 		}
 	}
 	return reports
@@ -108,7 +116,15 @@ func (n *Node) outlierColumns() []*choirv1.OddColumn {
 	if !n.permission.Load().isValid() {
 		return nil
 	}
-	return n.trainer.Columns.Reportable()
+	columns := n.trainer.Columns.Reportable()
+	// A column may have turned unusual while its table was silent.
+	for _, schema := range n.tableSchemas() {
+		_, ended := n.silenceOf(schema)
+		for _, c := range columns {
+			c.SinceDay = max(c.SinceDay, livequality.DayOf(ended))
+		}
+	}
+	return columns
 }
 
 func (p *reportPermission) isValid() bool { return p != nil && time.Since(p.at) <= permissionTTL }
@@ -117,7 +133,7 @@ func (p *reportPermission) isValid() bool { return p != nil && time.Since(p.at) 
 // "" if the node has no such reason.
 func (n *Node) withheldReason() string {
 	switch {
-	case n.trainer.ProtectsRows():
+	case n.trainer.ProtectsAllRows(), n.silencesAllTables():
 		return "its rows are protected"
 	case n.cfg.Report != nil && !*n.cfg.Report:
 		return "its owner has set report: false"
@@ -133,9 +149,9 @@ func (n *Node) condition() *choirv1.Condition {
 	switch {
 	case !n.env.reportCondition, n.cfg.Device:
 		return nil
-	case c.Withheld != "":
-	case !p.isValid():
+	case !p.isValid() && (c.Withheld == "" || n.offersCodes()):
 		return nil
+	case c.Withheld != "":
 	case !p.metricsAllowed:
 		c.Withheld = withheldByPolicy
 	}
@@ -144,21 +160,31 @@ func (n *Node) condition() *choirv1.Condition {
 	}
 	free, low := n.freeDisk()
 	c.DiskLow = low
-	if c.Withheld != "" {
-		return c
+	if c.Withheld == "" {
+		n.addFigures(c, p, free)
 	}
-	c.DiskFreePercent, c.Tables, c.Proposals = free, n.tableConditions(), n.trainer.Columns.Proposals()
-	c.Tables = c.Tables[:min(len(c.Tables), livequality.MaxTables)]
+	c.Codes = n.alertCodes(c, p)
+	return c
+}
+
+// addFigures adds the figures of the tables and models that masks do not silence.
+func (n *Node) addFigures(c *choirv1.Condition, p *reportPermission, diskFreePercent uint32) {
+	c.Tables, c.MaskedTables = n.reportableTables()
+	c.Proposals = n.trainer.Columns.Proposals()
+	if len(c.MaskedTables) == 0 { // free space shows how a masked table grows
+		c.DiskFreePercent = diskFreePercent
+	}
 	if n.server == nil {
-		return c
+		return
 	}
 	for _, used := range n.server.InUse() {
 		if p.releases[used.Name] > 0 && !slices.Contains(p.protected, used.Name) &&
 			len(c.Models) < livequality.MaxModels {
-			c.Models = append(c.Models, n.live.Condition(used.Name))
+			if m := n.reportableModel(used.Name); m != nil {
+				c.Models = append(c.Models, m)
+			}
 		}
 	}
-	return c
 }
 
 // freeDisk returns the values of Condition.DiskFreePercent and Condition.DiskLow.

@@ -66,9 +66,12 @@ type Config struct {
 	// private jobs are not personalised, and neither is any job if the node's policy requires
 	// differential privacy.
 	Personalise *bool
-	// Report controls whether the node sends live metrics, drift, import times, canary counts and
-	// value proposals to the coordinators. nil means true.
+	// Report controls whether the node sends live metrics, drift, import times, canary counts, alert
+	// codes and value proposals to the coordinators. nil means true.
 	Report *bool
+	// AlertCodes is the owner's agreement to alert codes. Only a node that was masked, or required
+	// masks, before version 7 needs it.
+	AlertCodes bool
 	// Poll is how long each request to the coordinators waits for new work. It must be between 100
 	// ms and 30 s, and the default is 20 s.
 	Poll time.Duration

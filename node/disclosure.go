@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,14 +23,23 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 	switch {
 	case n.cfg.Device:
 		return []string{"no metrics, drift or new values, because it is a device", roundDisclosure(sent)}
-	case c == nil:
-		return nil
-	case c.Withheld != "":
-		return []string{
-			"no live metrics, drift, import times or canary counts, because " + n.explainWithheld(c),
-			"whether its disk is nearly full, and when its training hours start", roundDisclosure(sent)}
+	case c == nil && n.withheldReason() == "":
+		return n.codeDisclosures(nil)
+	case c == nil || c.Withheld != "":
+		return slices.Concat(
+			[]string{"no live metrics, drift, import times or canary counts, because " +
+				n.explainWithheld(c)},
+			n.codeDisclosures(c),
+			[]string{"whether its disk is nearly full, and when its training hours start",
+				roundDisclosure(sent)})
 	}
-	lines = append(lines, fmt.Sprintf("its free disk space: about %d %%", c.DiskFreePercent))
+	if len(c.MaskedTables) > 0 {
+		lines = append(lines, "no live metrics, drift, import times or canary counts of the masked "+
+			"tables: "+strings.Join(c.MaskedTables, ", "), "whether its disk is nearly full")
+	} else {
+		lines = append(lines, fmt.Sprintf("its free disk space: about %d %%", c.DiskFreePercent))
+	}
+	lines = append(lines, n.codeDisclosures(c)...)
 	if c.RestsUntilMs > 0 {
 		lines = append(lines, "when its training hours start")
 	}
@@ -51,10 +61,10 @@ func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	switch rules := n.trainer.Policy; {
 	case rules.Protects() || rules.Masks().On:
 		return "it is a protected node: its policy requires secure aggregation or differential privacy"
-	case n.trainer.ProtectsRows():
+	case n.trainer.ProtectsAllRows(), n.silencesAllTables():
 		return "it is a protected node: it has participated in a masked or private job"
 	}
-	return c.Withheld
+	return cmp.Or(c.GetWithheld(), n.withheldReason())
 }
 
 // roundDisclosure returns a status line for a node that sends no metrics. The line reminds the node

@@ -6,9 +6,12 @@ import (
 	"sync/atomic"
 
 	"choir.example/internal/reasons"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/erasure"
+	"choir.example/node/internal/identity"
 	"choir.example/node/internal/inference"
 	"choir.example/node/internal/membership"
+	"choir.example/node/internal/silence"
 	"choir.example/privacy/seal"
 )
 
@@ -68,6 +71,11 @@ func enrol(
 	box, err := deps.dataKey(cfg.Dir)
 	if err != nil {
 		return err
+	}
+	if !sealedfile.MirroredIn(cfg.Dir, identity.File, nil).Exists() {
+		if err := silence.Create(cfg.Dir, box.Sub("identity")); err != nil {
+			return err
+		}
 	}
 	with := deps.membership(cfg.Dir, box.Sub("identity"))
 	with.Waiting = waiting

@@ -43,16 +43,20 @@ func recentImports(tables []*store.Store) (all []ImportEvent) {
 func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	tables, _ := n.tables.All()
 	for _, table := range tables {
-		r := table.ImportLog()
-		all = append(all, &choirv1.TableCondition{
-			Table:         table.Schema().Name,
-			ImportedMs:    r.Imported.Time().UnixMilli(),
-			ArrivedMs:     r.Arrived.Time().UnixMilli(),
-			UsualGapHours: uint32(r.TypicalGap() / time.Hour),
-			RefusedMs:     r.Refusal.At.Time().UnixMilli(),
-			Refusal:       string(r.Refusal.Kind),
-			StillRefused:  r.StillRefused(),
-		})
+		all = append(all, tableCondition(table))
 	}
 	return all
+}
+
+func tableCondition(table *store.Store) *choirv1.TableCondition {
+	r := table.ImportLog()
+	return &choirv1.TableCondition{
+		Table:         table.Schema().Name,
+		ImportedMs:    r.Imported.Time().UnixMilli(),
+		ArrivedMs:     r.Arrived.Time().UnixMilli(),
+		UsualGapHours: uint32(r.TypicalGap() / time.Hour),
+		RefusedMs:     r.Refusal.At.Time().UnixMilli(),
+		Refusal:       string(r.Refusal.Kind),
+		StillRefused:  r.StillRefused(),
+	}
 }

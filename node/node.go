@@ -84,13 +84,14 @@ type Node struct {
 	terms    jobterms.Log
 
 	// The fields in this group install releases and serve predictions.
-	server     *inference.Server // nil unless Config.HTTP or Config.InProcess is set
-	evaluator  *acceptance.Evaluator
-	releases   *releases.Follower
-	adapter    *personalize.Adapter
-	permission atomic.Pointer[reportPermission]
-	live       *livemetrics.Monitor
-	recorder   *recorder.Recorder
+	server          *inference.Server // nil unless Config.HTTP or Config.InProcess is set
+	evaluator       *acceptance.Evaluator
+	releases        *releases.Follower
+	adapter         *personalize.Adapter
+	permission      atomic.Pointer[reportPermission]
+	labelAlertCache atomic.Pointer[[]Alert] // see refreshAlertCodes
+	live            *livemetrics.Monitor
+	recorder        *recorder.Recorder
 
 	metrics       *metrics
 	health        *health        // nil unless Config.Health is set

@@ -26,6 +26,7 @@ import (
 	"choir.example/node/internal/recorder"
 	"choir.example/node/internal/releases"
 	"choir.example/node/internal/schedule"
+	"choir.example/node/internal/silence"
 	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"
 	"choir.example/node/internal/witness"
@@ -144,7 +145,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 	n.trainer = w
 	n.openEncoders(w.Examples)
 	w.Encoders = n.encoders
-	w.Columns = columncheck.Open(n.cfg.Dir, n.box, n.tables, n.withholdsMetrics, n.deps.Log)
+	w.Columns = columncheck.Open(n.cfg.Dir, n.box, n.tables, n.withholdsFigures, n.deps.Log)
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
@@ -167,6 +168,10 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 	}
 	w.Records, err = masking.OpenRecords(n.cfg.Dir, dataKey.Sub(masking.Dir),
 		n.id.Root.Subject.CommonName, n.env.durable)
+	if err != nil {
+		return err
+	}
+	w.Silence, err = silence.Open(n.cfg.Dir, n.box, w.Policy.Masks().On, n.env.durable && !n.cfg.Device)
 	return err
 }
 
@@ -233,7 +238,7 @@ func (n *Node) openReleases() {
 			Cache: n.cache, Trainer: n.trainer, Evaluator: n.evaluator,
 			Paused: func() bool { return n.schedule.PauseReason() != "" }, MayReport: n.mayReportRelease,
 			Log: n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
-			SetOutcomes: n.live.SetCanaryOutcomes,
+			SetOutcomes: n.live.SetCanaryOutcomes, Silenced: n.silencesModel,
 		})
 	n.orders.Handlers[audit.OrderRecall] = n.releases.HandleRecall
 }
@@ -254,6 +259,7 @@ func (n *Node) connectWorker() {
 			Allowed: n.mayReportDataMetrics},
 		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
 			Done: func(job *training.Spec) {
+				n.endSilence(job)
 				n.evaluator.RememberJob(job.WithoutBacktest(), job.Declared)
 				if n.env.durable && !n.cfg.Device {
 					n.terms.Note(job.JobSpec)

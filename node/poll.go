@@ -48,7 +48,7 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 	// The node may report the metrics of its releases only while it has a valid permission from a
 	// coordinator. Permissions arrive in poll replies. If the node has none, ask the coordinator to
 	// reply soon.
-	if len(req.Versions) > 0 && !n.permission.Load().isValid() {
+	if (len(req.Versions) > 0 || n.offersCodes()) && !n.permission.Load().isValid() {
 		req.WaitMs = uint64(minPoll.Milliseconds())
 	}
 	if len(finished) > 0 {

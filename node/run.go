@@ -224,6 +224,7 @@ func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	if !n.cfg.Device {
 		paused := func() bool { return n.schedule.PauseReason() != "" }
 		wg.Go(func() { n.trainer.Columns.Run(ctx, paused) })
+		wg.Go(func() { n.runAlertCodes(ctx) })
 	}
 	if n.server != nil {
 		wg.Go(func() { n.adapter.Run(ctx) })

@@ -44,7 +44,7 @@ func alertExamples(t *testing.T) []overview.Alert {
 	}
 	for _, kind := range declaredAlertKinds(t) {
 		found := slices.ContainsFunc(all, func(a overview.Alert) bool { return a.Kind == kind })
-		if !found && kind != overview.Labels { // only nodes raise it; its patterns are parsed
+		if !found {
 			t.Errorf("no example has the kind %s; add one to TestAlerts in package monitor", kind)
 		}
 	}

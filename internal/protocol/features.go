@@ -255,4 +255,6 @@ const (
 	ReleaseGate Feature = V7
 	// Differences lets a masked network stop early and release without complete fixed sets.
 	Differences Feature = V7
+	// AlertCodes lets masked nodes report their alerts as codes, and end a table's silence.
+	AlertCodes Feature = V7
 )

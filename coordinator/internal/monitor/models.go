@@ -179,6 +179,8 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 		case at >= 0 && slices.ContainsFunc(reported[at].Days, a.isRecent):
 		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
 			v.unreported["serves a protected release"]++
+		case u.VerifiedOnly:
+			v.unreported["masks hide the model's table"]++
 		case at < 0 && len(reported) == livequality.MaxModels:
 			v.unreported[fmt.Sprintf("has reached the limit of %d models per report",
 				livequality.MaxModels)]++

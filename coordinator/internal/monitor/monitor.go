@@ -105,7 +105,8 @@ func Assess(facts Facts) *Report {
 	}
 	out.Models = a.models()
 	report := &Report{Summary: overview.Summary{Overview: out}, nodes: a.Nodes}
-	for _, line := range slices.Concat(a.blindSpots(out.Models), a.unloggedNote()) {
+	for _, line := range slices.Concat(a.blindSpots(out.Models), a.maskedTablesNote(),
+		a.unloggedNote()) {
 		report.Unmonitored = append(report.Unmonitored, advice.New(line))
 	}
 	report.Unmonitored = append(report.Unmonitored, a.ownersNote()...)
@@ -117,6 +118,7 @@ func Assess(facts Facts) *Report {
 	a.checkColumns()
 	a.checkFloor()
 	a.checkNodes()
+	a.checkCodes()
 	a.checkNeverStarted()
 	out.RegroupPlan = a.checkMembership()
 	for _, name := range a.State.ListedJobs() {

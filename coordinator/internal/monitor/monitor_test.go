@@ -441,6 +441,12 @@ func TestAlerts(t *testing.T) {
 			w.Nodes[0].Report.Damage, w.Nodes[0].Report.Trouble = "its keys are damaged",
 				"its keys are damaged"
 		},
+		"warning labels: node n0: rows of orders do not get their final labels": func(w *world) {
+			sendCode("labels", "orders", w.Nodes[:1])
+		},
+		"critical quality: 4 nodes *of buy has fallen → run choir node status on 4": func(w *world) {
+			sendCode("quality", "buy", w.Nodes[:4])
+		},
 		"warning disk: node n0": func(w *world) {
 			w.Nodes[0].Condition = &choirv1.Condition{Withheld: "its rows are protected", DiskLow: true}
 		},

@@ -83,7 +83,8 @@ func (a *assessor) redact(n Node) {
 	held := make(map[string]uint64, len(c.Models))
 	for _, m := range n.Report.GetModels() {
 		held[m.Model] = m.Version
-		if m.VerifiedOnly && c.Withheld == "" {
+		// A node sends no figures of a protected model, so this report predates the protection.
+		if m.VerifiedOnly && c.Withheld == "" && hasFigures(c, m.Model) {
 			// This text must match the reason that a node with protected rows sends itself, because
 			// the status groups nodes by the text of their reason.
 			c.Withheld = "its rows are protected"
@@ -92,9 +93,18 @@ func (a *assessor) redact(n Node) {
 	c.Withheld = cmp.Or(WhyNoMetrics(a.State), c.Withheld)
 	if c.Withheld != "" {
 		c.DiskFreePercent, c.Tables, c.Models = 0, nil, nil
+		c.MaskedTables = nil
+	}
+	if !allowsCodes(a.State) {
+		c.Codes = nil
 	}
 	c.Models = slices.DeleteFunc(c.Models,
 		func(m *choirv1.ModelCondition) bool { return a.isProtected(m.Model, held[m.Model]) })
+}
+
+func hasFigures(c *choirv1.Condition, model string) bool {
+	return slices.ContainsFunc(c.Models,
+		func(m *choirv1.ModelCondition) bool { return m.Model == model })
 }
 
 // isProtected calls the package-level function isProtected and caches the result. Caching helps

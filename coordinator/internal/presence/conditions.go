@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	choirv1 "choir.example/proto/choir/v1"
@@ -39,11 +40,15 @@ const (
 type Condition struct {
 	digest  uint64 // digest identifies the report. It is 0 only if there is no report.
 	encoded []byte
+	// importAlerts is the value of Status.ImportAlerts.
+	importAlerts []string
 }
 
 func conditionOf(encoded []byte) Condition {
 	sum := sha256.Sum256(encoded)
-	return Condition{binary.BigEndian.Uint64(sum[:]) | 1, encoded}
+	c := Condition{digest: binary.BigEndian.Uint64(sum[:]) | 1, encoded: encoded}
+	c.importAlerts = alertcode.Subjects(c.Decode(), alertcode.Import)
+	return c
 }
 
 // sanitizedCondition sanitises a node's health report that was received from another coordinator.

@@ -201,3 +201,21 @@ func TestConditionsAreSavedRarely(t *testing.T) {
 		t.Errorf("after a restart there are %d, and n0 has %v", len(all), all["n0"].Decode())
 	}
 }
+
+func TestASurveyHasTheNewestImportCodes(t *testing.T) {
+	ts := newTrackers(t)
+	rejected := telling("masked")
+	rejected.Condition.Codes = []*choirv1.AlertCode{{Code: "import", Subject: "orders"},
+		{Code: "labels", Subject: "staff"}}
+	for _, step := range []struct {
+		at   *Tracker
+		req  *choirv1.PollRequest
+		want string
+	}{{ts.c2, rejected, "[orders]"}, {ts.c1, telling("masked"), "[]"}, {ts.c2, rejected, "[orders]"}} {
+		ts.poll(t.Context(), step.at, "a", step.req)
+		got := ts.c1.Survey(t.Context(), ts.state, "job", 0)["a"].ImportAlerts
+		if fmt.Sprint(got) != step.want {
+			t.Errorf("%v, want %s", got, step.want)
+		}
+	}
+}

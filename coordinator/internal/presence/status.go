@@ -42,6 +42,8 @@ type Status struct {
 	Expires   int64               // certificate expiry in Unix milliseconds; 0 if unknown
 	reportAgo time.Duration       // age of the Report and Expires fields
 	condition conditionRef
+	// ImportAlerts lists the tables for which the node reports the alert code "import".
+	ImportAlerts []string
 
 	Progress *choirv1.Progress // progress on the node's latest task; nil if unknown
 	Stalled  time.Duration     // time since Progress last advanced
@@ -78,6 +80,7 @@ func (s Statuses) merge(node string, other Status) {
 	}
 	if other.condition.isNewer(own.condition) {
 		own.condition = other.condition
+		own.ImportAlerts = other.ImportAlerts
 	}
 	s[node] = own
 }

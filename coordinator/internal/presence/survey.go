@@ -128,7 +128,8 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
 			Protocol: one.Protocol, Working: one.Working, Left: one.Left,
 			Spent: one.Spent, Resting: one.Resting, UnfitTerms: []byte(one.unfitTerms),
-			Preparing: one.Preparing,
+			Preparing: one.Preparing, ImportAlerts: one.ImportAlerts,
+			ConditionAgoMs: uint64(one.condition.ago.Milliseconds()),
 		}
 		reported.Unfit, reported.UnfitCause = reasonpb.Encode(one.Unfit)
 		if req.Job != "" {
@@ -138,7 +139,6 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 			reported.Report, reported.CertificateExpiresMs = one.Report, one.Expires
 			reported.ReportAgoMs = uint64(one.reportAgo.Milliseconds())
 			reported.ConditionDigest = one.condition.digest
-			reported.ConditionAgoMs = uint64(one.condition.ago.Milliseconds())
 		}
 		reply.Sightings = append(reply.Sightings, reported)
 	}
@@ -152,7 +152,7 @@ func (s Statuses) mergeReply(peer string, reply *choirv1.PresenceReply) {
 			Working: x.Working, Left: x.Left, Spent: x.Spent,
 			Unfit:  sanitize(x.Unfit, x.UnfitCause),
 			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
-			unfitTerms: string(x.UnfitTerms), Preparing: x.Preparing,
+			unfitTerms: string(x.UnfitTerms), Preparing: x.Preparing, ImportAlerts: x.ImportAlerts,
 			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
 			condition: conditionRef{x.ConditionDigest,
 				time.Duration(x.ConditionAgoMs) * time.Millisecond, peer},

@@ -257,6 +257,7 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 			unfitTerms: string(r.unfit[job].GetTerms()), Preparing: r.unfit[job].GetPreparing(),
 			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)
+		s.ImportAlerts = r.condition.importAlerts
 		if !r.confirmed.IsZero() {
 			s.condition = conditionRef{digest: r.condition.digest,
 				ago: max(now.Sub(r.confirmed), time.Millisecond)}

@@ -55,6 +55,7 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 		sets.Fixed, sets.Former = j.Fixed, j.Former
 	}
 	k.roster, k.sets, k.leftOut = sets.Arrange(m.job, work, terms, nodes)
+	m.setup.dropOmittedSets(&k)
 	m.reports.edit(m.job, func(r *stepReport) {
 		r.validates = map[string]bool{}
 		for _, n := range nodes {

@@ -61,7 +61,10 @@ func (u *unmasking) whyUnevaluated(
 		has, known := validates[node]
 		return known && !has
 	})
+	_, omitted := partition(slices.Clone(members), u.setup.omits)
 	switch {
+	case len(omitted) > 0:
+		return whyOmitted(omitted), true
 	case len(missing) > 0:
 		return fmt.Sprintf("the job's fixed sets are missing %s; %s",
 			firstNames(missing), fixForMissing(u.Replica.State(), j, missing)), true

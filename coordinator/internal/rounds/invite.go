@@ -64,8 +64,9 @@ func (rs *Rounds) selection(
 ) selection {
 	out := selection{need: max(fewestNodes(j, job), awaitedParties(j))}
 	barred := barredSuccessors(s, j)
+	omitted := omittedFromCohort(j, all)
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
-		func(n string) bool { return barred[n] })
+		func(n string) bool { return barred[n] || omitted[n] })
 	last, tried := j.LastClosed(), failedEarlier(j, key.Round)
 	// `again` lists the available nodes that sent no update in an earlier attempt at this round.
 	// They are reinvited only after a delay, and normally only if the round needs them.

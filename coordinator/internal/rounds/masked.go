@@ -25,6 +25,7 @@ type maskedAggregation struct {
 // collect runs the first three steps of secure aggregation, in which the nodes send their keys,
 // their secret shares and their masked updates.
 func (m maskedAggregation) collect(ctx context.Context) error {
+	m.findOmittedSets(ctx)
 	steps := []func(context.Context, *state.Round) error{
 		stepKeys: m.fixGroups, stepShares: m.fixSharers, stepInput: m.awaitInput}
 	for step := stepKeys; step <= stepInput; step++ {

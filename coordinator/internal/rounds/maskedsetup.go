@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/canon"
@@ -23,8 +24,9 @@ type maskedSetup struct {
 	opened uint64 // Raft index at which the attempt opened
 	// work is the digest of the round's task. Each node signs it together with its keys, which
 	// binds the keys to this task.
-	work [32]byte
-	next func() nextAttempt
+	work    [32]byte
+	next    func() nextAttempt
+	omitted atomic.Pointer[map[string]bool] // see findOmittedSets
 
 	keys, ahead           lazy[fixedKeys]
 	shares, confirmations lazy[[]secagg.Messages]

@@ -235,6 +235,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	unable := func(node string) bool {
 		return !able(node) && !addCompetingJobs(s, j.Name, map[string]bool{}, worksFor(node))
 	}
+	if why := whyAwaitsImports(s, j, all, able); why != nil {
+		return why
+	}
 	var lack string
 	switch {
 	case a.preparing > 0:

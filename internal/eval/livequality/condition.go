@@ -6,6 +6,7 @@ import (
 	"time"
 	"unicode"
 
+	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/present/advice"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -46,8 +47,16 @@ func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)
 func Sanitize(c *choirv1.Condition) *choirv1.Condition {
 	out := &choirv1.Condition{Withheld: printable(c.GetWithheld()), DiskLow: c.GetDiskLow(),
 		RestsUntilMs: max(c.GetRestsUntilMs(), 0)}
+	for _, code := range truncate(c.GetCodes(), alertcode.Max) {
+		out.Codes = append(out.Codes,
+			&choirv1.AlertCode{Code: code.GetCode(), Subject: printable(code.GetSubject())})
+	}
+	out.Codes = alertcode.Limit(out.Codes)
 	if c == nil || out.Withheld != "" {
 		return out
+	}
+	for _, table := range truncate(c.MaskedTables, MaxTables) {
+		out.MaskedTables = append(out.MaskedTables, printable(table))
 	}
 	out.DiskFreePercent = min(c.DiskFreePercent, 100)
 	out.Proposals = LimitProposals(c.Proposals)

@@ -20,7 +20,7 @@ const (
 	Fork        = "fork"        // nodes have seen two conflicting versions of the audit log
 	LateInput   = "late_input"  // an input changes after the prediction, together with the label
 	History     = "history"     // history features lack recent rows or labels
-	Labels      = "labels"      // rows do not get their final labels; only nodes raise it
+	Labels      = "labels"      // rows do not get their final labels
 	Quality     = "quality"     // a model's live metric has degraded
 	Baseline    = "baseline"    // a release is not clearly better than its baseline
 	Drift       = "drift"       // a column's distribution differs from the training data
@@ -42,8 +42,8 @@ const (
 
 // Kinds returns the kinds of alerts that coordinators raise, most severe first.
 func Kinds() []string {
-	return []string{Coordinator, Fork, LateInput, History, Quality, Baseline, Drift, Schema, Job,
-		Stalled, Excluded, Overdue, Damage, Restore, Silent, Import, Disk, Blocked, Certificate,
+	return []string{Coordinator, Fork, LateInput, History, Labels, Quality, Baseline, Drift, Schema,
+		Job, Stalled, Excluded, Overdue, Damage, Restore, Silent, Import, Disk, Blocked, Certificate,
 		Approval, Canary}
 }
 

@@ -71,13 +71,13 @@ func (w *Watch) proposalSources() (sources []proposalSource, scans map[string]*v
 	w.proposer.mu.Lock()
 	allowed, scans := w.proposer.allowed, w.proposer.scans
 	w.proposer.mu.Unlock()
-	if len(allowed) == 0 || w.rowsProtected() {
+	if len(allowed) == 0 {
 		return nil, nil
 	}
 	for _, j := range w.latest() {
 		at := slices.IndexFunc(allowed, func(a *choirv1.ShareableColumns) bool { return a.Job == j.Job })
 		table, err := w.tables.For(j.schema)
-		if at < 0 || !j.Plain || err != nil {
+		if at < 0 || !j.Plain || err != nil || w.rowsProtected(j.schema) {
 			continue
 		}
 		if columns := shareable(table.Schema(), allowed[at].Columns); columns != nil {

@@ -20,7 +20,7 @@ func TestAConfirmationCoversOnlyNumbersLikeTheStoredOnes(t *testing.T) {
 		schema.Grow = true
 		tables := storetest.Tables(t, dir)
 		table := fedtest.Must(tables.SetSchema("", schema))
-		w := Open(dir, fedtest.Box(t, dir), tables, func() bool { return false },
+		w := Open(dir, fedtest.Box(t, dir), tables, func(*schemas.Schema) bool { return false },
 			slog.New(slog.DiscardHandler))
 		csv, own := baskets(200, 10)
 		storetest.Import(t, table, store.Train, csv)
@@ -59,7 +59,7 @@ func TestOnlyARestartLetsNewStatisticsStopANode(t *testing.T) {
 	tables := storetest.Tables(t, dir)
 	csv, own := baskets(200, 100)
 	storetest.Import(t, fedtest.Must(tables.SetSchema("", schema)), store.Train, csv)
-	w := Open(dir, fedtest.Box(t, dir), tables, func() bool { return true },
+	w := Open(dir, fedtest.Box(t, dir), tables, func(*schemas.Schema) bool { return true },
 		slog.New(slog.DiscardHandler))
 	job := Job{Name: "daily", Model: "m", Schema: schema, Masked: true, Waits: true}
 	waits := func(factor float64) bool {

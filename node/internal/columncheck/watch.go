@@ -53,7 +53,7 @@ type Job struct {
 // concurrent use.
 type Watch struct {
 	tables        *store.Tables
-	rowsProtected func() bool
+	rowsProtected func(*schemas.Schema) bool
 	log           *slog.Logger
 	file          sealedfile.File
 	proposer      proposer
@@ -147,10 +147,11 @@ const (
 )
 
 // Open returns a Watch and loads the tracked jobs from `dir`. The rowsProtected callback reports
-// whether the node's rows are privacy-protected. If they are, the Watch's findings are not reported
-// to the coordinators.
+// whether the rows that a schema reads are protected. If they are, the Watch's findings are not
+// reported to the coordinators.
 func Open(
-	dir string, box *seal.Box, tables *store.Tables, rowsProtected func() bool, log *slog.Logger,
+	dir string, box *seal.Box, tables *store.Tables, rowsProtected func(*schemas.Schema) bool,
+	log *slog.Logger,
 ) *Watch {
 	w := &Watch{tables: tables, rowsProtected: rowsProtected, log: log,
 		file: sealedfile.In(dir, stateFile, box),
@@ -421,7 +422,7 @@ func (w *Watch) known() (all []Findings) {
 		f := j.found
 		w.mu.Unlock()
 		if len(f.Odd)+len(f.LeftOut) > 0 {
-			f.Told = len(f.Odd) > 0 && j.Plain && !w.rowsProtected()
+			f.Told = len(f.Odd) > 0 && j.Plain && !w.rowsProtected(j.schema)
 			f.Proposed = slices.ContainsFunc(w.Proposals(),
 				func(p *choirv1.ValueProposal) bool { return p.Job == f.Job })
 			all = append(all, f)

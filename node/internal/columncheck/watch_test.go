@@ -220,7 +220,7 @@ func TestAShopInCents(t *testing.T) {
 		var log bytes.Buffer
 		rowsProtected := false
 		open := func() *Watch {
-			return Open(dir, box, tables, func() bool { return rowsProtected },
+			return Open(dir, box, tables, func(*schemas.Schema) bool { return rowsProtected },
 				slog.New(slog.NewTextHandler(&log, nil)))
 		}
 		w, job := open(), Job{Name: "daily", Model: "m", Schema: schema}
@@ -301,7 +301,7 @@ func TestOnlyTheBackgroundReadsALargeTable(t *testing.T) {
 		storetest.Import(t, table, store.Train, head+"\n"+strings.Repeat(lines, 700))
 		_, others := baskets(1400, 1)
 		open := func() *Watch {
-			return Open(dir, fedtest.Box(t, dir), tables, func() bool { return false },
+			return Open(dir, fedtest.Box(t, dir), tables, func(*schemas.Schema) bool { return false },
 				slog.New(slog.DiscardHandler))
 		}
 		w := open()

@@ -99,7 +99,7 @@ func AllowNewNode(dir, name string) error {
 var (
 	ownKeys  = []string{"identity", "http.token*", "predict.token", "move.token"}
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
-		"transfers", "spool", "carry", "masks", "columns", "live", "terms",
+		"transfers", "spool", "carry", "masks", "silence", "columns", "live", "terms",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*", sealedfile.RepairsDir}
 

@@ -18,9 +18,9 @@ const (
 	// maxSampleRows limits the number of rows or prediction requests that one drift check samples.
 	maxSampleRows      = 1024
 	driftRetentionDays = 30 // how long a day's drift results are kept
-	// borrowedDays is how many days back a drift check may look for additional rows. The check uses
+	// BorrowedDays is how many days back a drift check may look for additional rows. The check uses
 	// earlier rows only if too few rows arrived on the day being checked.
-	borrowedDays = 14
+	BorrowedDays = 14
 )
 
 // Columns holds the result of one drift check, column by column. The check compares one day's new
@@ -203,7 +203,7 @@ func (w *Monitor) compareRows(
 	}
 	stored, err := rows.StoredAfter(after(d), math.MaxInt)
 	if err == nil && stored.Len() < livequality.MinRows {
-		stored, err = rows.StoredAfter(after(d.Add(-borrowedDays*day)), livequality.MinRows)
+		stored, err = rows.StoredAfter(after(d.Add(-BorrowedDays*day)), livequality.MinRows)
 	}
 	if err != nil || stored.Len() == 0 || len(drift.Watched(m.Schema)) == 0 {
 		return err

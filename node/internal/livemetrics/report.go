@@ -43,6 +43,12 @@ func (w *Monitor) Withhold(name string, version uint64) {
 	w.updateHistory(name, func(h *history) { h.withhold(version) })
 }
 
+// Withholds reports whether the live metrics of a release must stay on the node.
+func (w *Monitor) Withholds(name string, version uint64) bool {
+	h, _ := w.historyOf(name)
+	return version <= h.Withheld
+}
+
 func (h *history) withhold(version uint64) {
 	if version > h.Withheld {
 		h.Withheld, h.Points, h.Pending = version, nil, point{}

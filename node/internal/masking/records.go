@@ -74,10 +74,6 @@ func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Reco
 	return r, nil
 }
 
-// Any reports whether the node has ever participated in a masked round. It returns false if r is
-// nil.
-func (r *Records) Any() bool { return r != nil && r.exists.Load() }
-
 // create creates the directory for the records. It syncs the parent directory, so that the new
 // directory survives a power failure.
 func (r *Records) create() error {

@@ -12,6 +12,7 @@ import (
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/restores"
+	"choir.example/node/internal/silence"
 	"choir.example/node/internal/witness"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -20,7 +21,7 @@ import (
 // Files holds the decrypted state files that move with a node.
 type Files struct {
 	Contents map[string][]byte `json:"contents"` // by slash-separated path
-	// Masked is true if the node has participated in a masked round, which makes its rows protected.
+	// Masked is true if the node has participated in a masked round.
 	Masked bool `json:"masked"`
 }
 
@@ -30,6 +31,7 @@ func movedFiles(dataKey *seal.Box) map[string]*seal.Box {
 	own, masks := dataKey.Sub("identity"), dataKey.Sub(masking.Dir)
 	return map[string]*seal.Box{
 		orders.File: own, "erasures": own, "roster": own, "roots": own, "officers": own,
+		silence.File:            own,
 		masking.Dir + "/*.used": masks, masking.Dir + "/weights": masks,
 		masking.Dir + "/replacements": masks,
 		// A backup has the tombstones too, but a node without tables has no backup.
@@ -63,6 +65,12 @@ func ReadFiles(dir string, dataKey *seal.Box) (f Files, err error) {
 func (f Files) Write(dir string, dataKey *seal.Box) error {
 	if f.Masked {
 		if err := osfile.MkdirAll(filepath.Join(dir, masking.Dir)); err != nil {
+			return err
+		}
+	}
+	if _, moved := f.Contents[silence.File]; !moved {
+		file := mirrored(dir, silence.File, movedFiles(dataKey)[silence.File])
+		if err := file.Write([]byte(silence.Unknown)); err != nil {
 			return err
 		}
 	}

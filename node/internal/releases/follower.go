@@ -48,6 +48,8 @@ type Deps struct {
 	Paused    func() bool // reports whether the schedule currently forbids training
 	// MayReport reports whether a release's metrics may currently be sent to the coordinators.
 	MayReport func(model string, version uint64) bool
+	// Silenced reports whether masks hide the figures of a model. It may be nil.
+	Silenced func(model string) bool
 	// SetOutcomes, if not nil, fills in the canary outcomes that the server cannot count itself.
 	SetOutcomes func(*inference.Serving)
 

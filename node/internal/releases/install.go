@@ -106,7 +106,7 @@ func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 	// can be reused. However, a node with privacy-protected rows downloads the file anyway.
 	// Skipping the download would reveal that the node had rejected the newer release and kept the
 	// old one.
-	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.ProtectsRows() {
+	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.HasProtectedRows() {
 		return body
 	}
 	body, _ := f.Cache.Find(v.Blob[:])

@@ -230,7 +230,7 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 // model yet.
 func (f *Follower) countCandidate(name string, s size) (hidden bool) {
 	own, _ := f.pool().Served(name)
-	if own == 0 || !f.Trainer.ProtectsRows() {
+	if own == 0 || !f.Trainer.HasProtectedRows() {
 		return false
 	}
 	was := f.Evaluator.Largest()[name]

@@ -70,7 +70,7 @@ func (f *Follower) stopServing(o *audit.Order) {
 		return
 	}
 	if f.Evaluator.Refused(o.Model) != nil {
-		if f.Trainer.ProtectsRows() {
+		if f.Trainer.HasProtectedRows() {
 			return
 		}
 		f.Evaluator.ForgetRefused(o.Model)
@@ -87,7 +87,7 @@ func (f *Follower) FinishRecalls() {
 		if err := f.destroyCopies(o); err != nil {
 			f.Log.Error("cannot destroy a recalled release", "model", o.Model, "error", err)
 		}
-		if r := f.Evaluator.Refused(o.Model); r != nil && f.Server != nil && f.Trainer.ProtectsRows() {
+		if r := f.Evaluator.Refused(o.Model); r != nil && f.Server != nil && f.Trainer.HasProtectedRows() {
 			f.Server.Skip(o.Model, r.Release)
 		}
 	}

@@ -145,7 +145,7 @@ func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 // If the node has protected rows, fetchAgain returns an error instead, because a second download
 // would tell the coordinators that the node rejected the release.
 func (f *Follower) fetchAgain(ref *choirv1.ReleaseRef) error {
-	if f.Trainer.ProtectsRows() {
+	if f.Trainer.HasProtectedRows() {
 		return transport.Permanent(errors.New("the release's file is lost; the node is waiting for the " +
 			"next release"))
 	}

@@ -59,7 +59,7 @@ func (f *Follower) Unserved() (texts []string) {
 // ModelReports returns one report per model, sorted by model name. Each report tells operators
 // which release the node serves.
 //
-// The served release is concealed if verifiedOnly is true or the node's rows are privacy-protected.
+// The served release is concealed if verifiedOnly is true or the model's rows are protected.
 // Each report then names the latest release that the node has downloaded and verified, whether or
 // not the node serves it.
 func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelReport) {
@@ -81,9 +81,9 @@ func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelRepo
 			offered[one.Model] = &one
 		}
 	}
-	verifiedOnly = verifiedOnly || f.Trainer.ProtectsRows()
 	for _, name := range slices.Sorted(maps.Keys(offered)) {
-		reports = append(reports, f.modelReport(name, offered[name], verified[name], verifiedOnly))
+		hidden := verifiedOnly || f.Trainer.ProtectsAllRows() || f.Silenced != nil && f.Silenced(name)
+		reports = append(reports, f.modelReport(name, offered[name], verified[name], hidden))
 	}
 	return reports
 }

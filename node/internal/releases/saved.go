@@ -251,7 +251,7 @@ func releaseHeader(path string) (version uint64, id [32]byte) {
 // otherwise nil. A node with protected rows always gets nil, so it downloads the blob again.
 // Skipping the download would reveal which release the node serves.
 func (f *Follower) SavedBlob(model string, id [32]byte) []byte {
-	if f.Trainer.ProtectsRows() {
+	if f.Trainer.HasProtectedRows() {
 		return nil
 	}
 	body, _ := f.savedModel(model, &audit.Variant{Name: f.Variant, Blob: id})

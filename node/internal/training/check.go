@@ -190,7 +190,7 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) error {
 	text := fmt.Sprintf("job %s uses schema %s, which does not match this node's data: %s",
 		job.Name, want.Name, how)
-	how = job.guard.publicDifference(w, how)
+	how = job.guard.publicDifference(w, job, how)
 	if job.Declared.Masks.On {
 		how = redactedDifference
 	}
@@ -201,7 +201,7 @@ func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) er
 // If the rows are protected, it names no cause. The coordinators can still infer that the units
 // differ, because the node has accepted the same schema in the statistics round.
 func (w *Trainer) ownerMustAct(job *Spec, text string, public reasons.Code) error {
-	if job.Declared.Guarded() || w.ProtectsRows() {
+	if job.Declared.Guarded() || w.ProtectsRowsOf(job) {
 		return refusal.New(text, reasons.OtherSchema, redactedDifference)
 	}
 	return refusal.New(text, public)

@@ -6,7 +6,6 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/protocol/device"
 	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
@@ -30,7 +29,7 @@ type guard interface {
 	// publicDifference takes a description of how the node's schema differs from a job's, and
 	// returns the text that may be sent to the coordinators. If the node's rows are protected, that
 	// text contains no details.
-	publicDifference(w *Trainer, difference string) string
+	publicDifference(w *Trainer, job *Spec, difference string) string
 	// statePrefix returns the prefix with which a job's saved strategy state must start.
 	statePrefix(job *Spec) []byte
 	compute(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error)
@@ -92,8 +91,8 @@ func (plainGuard) checkRows(w *Trainer, of Requirements) error {
 	return errNoExamples
 }
 
-func (plainGuard) publicDifference(w *Trainer, difference string) string {
-	if w.ProtectsRows() {
+func (plainGuard) publicDifference(w *Trainer, job *Spec, difference string) string {
+	if w.ProtectsRowsOf(job) {
 		return redactedDifference
 	}
 	return difference
@@ -128,15 +127,4 @@ func (plainGuard) settle(
 	_ context.Context, _ *Trainer, _ *choirv1.Task, _ *ParsedJob, err error,
 ) error {
 	return err
-}
-
-// ProtectsRows reports whether the node's rows are protected, either by its policy or because it
-// has participated in a private or masked job. If they are, the node must reveal nothing about the
-// rows in its reports or in its reasons for declining tasks. This applies to every job and model.
-// A device's rows are always protected.
-func (w *Trainer) ProtectsRows() bool {
-	if device.IsName(w.Name) {
-		return true
-	}
-	return w.Policy.Protects() || w.Ledger.ProtectsRows() || w.Policy.Masks().On || w.Records.Any()
 }

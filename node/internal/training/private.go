@@ -36,7 +36,9 @@ func (privateGuard) checkRows(w *Trainer, of Requirements) error {
 	return w.checkImports(of.job, of.schema)
 }
 
-func (privateGuard) publicDifference(*Trainer, string) string { return redactedDifference }
+func (privateGuard) publicDifference(*Trainer, *Spec, string) string {
+	return redactedDifference
+}
 
 // statePrefix returns a prefix that identifies saved strategy state as belonging to this private
 // job. An earlier job with the same name may have left state that was computed without noise. The

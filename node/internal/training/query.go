@@ -44,7 +44,7 @@ func (w *Trainer) AdmitQuery(job *Spec) error {
 		return refusal.Public(reasons.QueriesOff)
 	case w.Consent.NoReports:
 		return refusal.Public(reasons.ReportsOff)
-	case w.ProtectsRows():
+	case w.ProtectsRowsOf(job):
 		return refusal.Public(reasons.RowsProtected)
 	case !w.metricsAllowed.Load():
 		return refusal.Public(reasons.OfficerForbids)

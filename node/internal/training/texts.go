@@ -57,7 +57,7 @@ func (w *Trainer) encodeTexts(
 }
 
 func (w *Trainer) hidesBacklog(job *Spec) bool {
-	return job.IsPrivate() || job.Declared.Masks.On || w.ProtectsRows()
+	return job.IsPrivate() || job.Declared.Masks.On || w.ProtectsRowsOf(job)
 }
 
 func backlogError(job *Spec, rows int) error {

@@ -34,6 +34,7 @@ import (
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/policy"
+	"choir.example/node/internal/silence"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -65,6 +66,8 @@ type Trainer struct {
 	Encoders *encodercache.Cache // Encoders holds the pretrained text encoders. It may be nil.
 	// Records holds the node's persistent records of masked rounds. It may be nil.
 	Records *masking.Records
+	// Silence records which tables are in masked sums. It may be nil.
+	Silence *silence.Record
 	// Sessions holds the masked rounds in progress. Their updates are still in memory, so they
 	// reduce the memory that is available for a new task. Sessions may be nil.
 	Sessions *masking.Sessions
@@ -298,7 +301,7 @@ func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
 	if s.spec.IsPrivate() {
 		return nil
 	}
-	if s.Masks().On || w.ProtectsRows() {
+	if s.Masks().On || w.ProtectsRows(s.Schema) {
 		w.rows.Coarse()
 		train, evalWindow = train.Coarse(), evalWindow.Coarse()
 	}

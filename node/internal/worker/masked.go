@@ -72,6 +72,11 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	if work.Owner, err = w.Trainer.Policy.Demand(s.Privacy, w.Trainer.Key); err != nil {
 		return err
 	}
+	if !t.Spec.Declared.Devices { // a device is always silent
+		if err := w.Trainer.Silence.Begin(w.Trainer.RowsOf(s.Schema, t.Job.Model)); err != nil {
+			return err
+		}
+	}
 	if err := w.Sessions.Admit(t.Key, work.Declared.MayUnmaskAgain(t.Kind)); err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ type SharedError struct {
 // texts is never shared.
 func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, why error) {
 	failure, ok := errors.AsType[*trainer.Error](why)
-	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.ProtectsRows() {
+	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.ProtectsRowsOf(job) {
 		return
 	}
 	if reasonpb.Of(d).Is(reasons.TaskFailed) {

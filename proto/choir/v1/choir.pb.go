@@ -3075,8 +3075,9 @@ type PollReply struct {
 	Stay bool `protobuf:"varint,270,opt,name=stay,proto3" json:"stay,omitempty"`
 	// The officer's cap, which a device enforces on its own ledger. Both are 0 if there is no cap, and
 	// for other nodes.
-	CapEpsilon    float64 `protobuf:"fixed64,30,opt,name=cap_epsilon,json=capEpsilon,proto3" json:"cap_epsilon,omitempty"`
-	CapDelta      float64 `protobuf:"fixed64,31,opt,name=cap_delta,json=capDelta,proto3" json:"cap_delta,omitempty"`
+	CapEpsilon    float64    `protobuf:"fixed64,30,opt,name=cap_epsilon,json=capEpsilon,proto3" json:"cap_epsilon,omitempty"`
+	CapDelta      float64    `protobuf:"fixed64,31,opt,name=cap_delta,json=capDelta,proto3" json:"cap_delta,omitempty"`
+	MaskRules     *MaskRules `protobuf:"bytes,271,opt,name=mask_rules,json=maskRules,proto3" json:"mask_rules,omitempty"` // absent before protocol 7, and for devices
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3279,6 +3280,68 @@ func (x *PollReply) GetCapDelta() float64 {
 	return 0
 }
 
+func (x *PollReply) GetMaskRules() *MaskRules {
+	if x != nil {
+		return x.MaskRules
+	}
+	return nil
+}
+
+// MaskRules tells a node what it may report about rows that it has added to masked sums.
+type MaskRules struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	AlertCodes bool                   `protobuf:"varint,1,opt,name=alert_codes,json=alertCodes,proto3" json:"alert_codes,omitempty"` // true if it may send Condition.codes, because no officer has capped epsilon
+	// The tables that unfinished masked jobs use, and their assumed copies. A plain update on one of
+	// them does not end its silence. A job without a table is listed as "model NAME".
+	Tables        []string `protobuf:"bytes,2,rep,name=tables,proto3" json:"tables,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MaskRules) Reset() {
+	*x = MaskRules{}
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MaskRules) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MaskRules) ProtoMessage() {}
+
+func (x *MaskRules) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MaskRules.ProtoReflect.Descriptor instead.
+func (*MaskRules) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *MaskRules) GetAlertCodes() bool {
+	if x != nil {
+		return x.AlertCodes
+	}
+	return false
+}
+
+func (x *MaskRules) GetTables() []string {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
 // Enclosure carries a task's model inside the poll reply, which saves a call to Nodes.GetBlob.
 type Enclosure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3291,7 +3354,7 @@ type Enclosure struct {
 
 func (x *Enclosure) Reset() {
 	*x = Enclosure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3366,7 @@ func (x *Enclosure) String() string {
 func (*Enclosure) ProtoMessage() {}
 
 func (x *Enclosure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3379,7 @@ func (x *Enclosure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enclosure.ProtoReflect.Descriptor instead.
 func (*Enclosure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Enclosure) GetBase() []byte {
@@ -3344,7 +3407,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3419,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3432,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -3407,7 +3470,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3419,7 +3482,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3432,7 +3495,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -3476,7 +3539,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3551,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3564,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -3537,7 +3600,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3549,7 +3612,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3562,7 +3625,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -3589,7 +3652,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3601,7 +3664,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3614,7 +3677,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -3641,7 +3704,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +3716,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +3729,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3756,7 +3819,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +3831,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +3844,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -4029,7 +4092,7 @@ type LabelStatuses struct {
 
 func (x *LabelStatuses) Reset() {
 	*x = LabelStatuses{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4104,7 @@ func (x *LabelStatuses) String() string {
 func (*LabelStatuses) ProtoMessage() {}
 
 func (x *LabelStatuses) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4117,7 @@ func (x *LabelStatuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelStatuses.ProtoReflect.Descriptor instead.
 func (*LabelStatuses) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LabelStatuses) GetNoneOf() []string {
@@ -4095,7 +4158,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4107,7 +4170,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4120,7 +4183,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -4183,7 +4246,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4195,7 +4258,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4208,7 +4271,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -4263,7 +4326,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4338,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4351,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -4313,7 +4376,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4325,7 +4388,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4338,7 +4401,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 // JobSpec describes what to train and how. A field must not be zero unless its comment gives zero a
@@ -4466,7 +4529,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4541,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4554,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *JobSpec) GetName() string {
@@ -4947,7 +5010,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4959,7 +5022,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4972,7 +5035,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -5007,7 +5070,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5019,7 +5082,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5032,7 +5095,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -5062,7 +5125,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5137,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5150,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -5150,7 +5213,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5225,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5238,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -5235,7 +5298,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5310,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5323,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -5344,7 +5407,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5356,7 +5419,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5369,7 +5432,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -5401,7 +5464,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5413,7 +5476,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5426,7 +5489,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -5497,7 +5560,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5509,7 +5572,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5522,7 +5585,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -5558,7 +5621,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5633,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5646,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -5623,7 +5686,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5635,7 +5698,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5648,7 +5711,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -5692,7 +5755,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5704,7 +5767,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5717,7 +5780,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -5756,7 +5819,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5768,7 +5831,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5781,7 +5844,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 type ReleaseRequest struct {
@@ -5799,7 +5862,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5811,7 +5874,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5824,7 +5887,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -5904,7 +5967,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5916,7 +5979,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5929,7 +5992,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -6117,7 +6180,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6129,7 +6192,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6142,7 +6205,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -6199,7 +6262,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6211,7 +6274,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6224,7 +6287,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -6293,7 +6356,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6305,7 +6368,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6318,7 +6381,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Variant) GetName() string {
@@ -6406,7 +6469,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6418,7 +6481,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6431,7 +6494,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -6548,7 +6611,7 @@ type BaselineMetrics struct {
 
 func (x *BaselineMetrics) Reset() {
 	*x = BaselineMetrics{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6560,7 +6623,7 @@ func (x *BaselineMetrics) String() string {
 func (*BaselineMetrics) ProtoMessage() {}
 
 func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6573,7 +6636,7 @@ func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BaselineMetrics.ProtoReflect.Descriptor instead.
 func (*BaselineMetrics) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *BaselineMetrics) GetMetric() int64 {
@@ -6631,7 +6694,7 @@ type Scorecard struct {
 
 func (x *Scorecard) Reset() {
 	*x = Scorecard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6643,7 +6706,7 @@ func (x *Scorecard) String() string {
 func (*Scorecard) ProtoMessage() {}
 
 func (x *Scorecard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6656,7 +6719,7 @@ func (x *Scorecard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scorecard.ProtoReflect.Descriptor instead.
 func (*Scorecard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Scorecard) GetMetric() string {
@@ -6749,7 +6812,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6761,7 +6824,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6774,7 +6837,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Standing) GetMetric() *Figure {
@@ -6890,7 +6953,7 @@ type Backtest struct {
 
 func (x *Backtest) Reset() {
 	*x = Backtest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6902,7 +6965,7 @@ func (x *Backtest) String() string {
 func (*Backtest) ProtoMessage() {}
 
 func (x *Backtest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6915,7 +6978,7 @@ func (x *Backtest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backtest.ProtoReflect.Descriptor instead.
 func (*Backtest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Backtest) GetMetric() string {
@@ -7009,7 +7072,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7021,7 +7084,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7034,7 +7097,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Figure) GetKey() string {
@@ -7079,7 +7142,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7091,7 +7154,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7104,7 +7167,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -7157,7 +7220,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7169,7 +7232,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7182,7 +7245,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -7232,7 +7295,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7244,7 +7307,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7257,7 +7320,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -7287,7 +7350,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7299,7 +7362,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7312,7 +7375,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Straggler) GetNode() string {
@@ -7358,7 +7421,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7370,7 +7433,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7383,7 +7446,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -7439,7 +7502,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7451,7 +7514,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7464,7 +7527,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -7529,7 +7592,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7541,7 +7604,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7554,7 +7617,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -7605,7 +7668,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7617,7 +7680,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7630,7 +7693,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -7666,7 +7729,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7678,7 +7741,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7691,7 +7754,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -7718,7 +7781,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7730,7 +7793,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7743,7 +7806,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -7777,7 +7840,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7789,7 +7852,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7802,7 +7865,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -7877,7 +7940,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7889,7 +7952,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7902,7 +7965,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7920,7 +7983,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7932,7 +7995,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7945,7 +8008,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 type ListNodesRequest struct {
@@ -7958,7 +8021,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7970,7 +8033,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7983,7 +8046,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -8010,7 +8073,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8022,7 +8085,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8035,7 +8098,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -8087,7 +8150,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8099,7 +8162,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8112,7 +8175,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -8268,7 +8331,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8280,7 +8343,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8293,7 +8356,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -8336,7 +8399,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8348,7 +8411,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8361,7 +8424,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Uptake) GetModel() string {
@@ -8433,7 +8496,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8445,7 +8508,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8458,7 +8521,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -8500,7 +8563,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8512,7 +8575,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8525,7 +8588,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -8558,7 +8621,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8570,7 +8633,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8583,7 +8646,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -8601,7 +8664,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8613,7 +8676,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8626,7 +8689,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 type RevokePersonRequest struct {
@@ -8640,7 +8703,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8652,7 +8715,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8665,7 +8728,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -8690,7 +8753,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8702,7 +8765,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8715,7 +8778,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 type ListJoinsRequest struct {
@@ -8726,7 +8789,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8738,7 +8801,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8751,7 +8814,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 type ListJoinsReply struct {
@@ -8763,7 +8826,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8775,7 +8838,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8788,7 +8851,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -8811,7 +8874,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8823,7 +8886,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8836,7 +8899,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -8885,7 +8948,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8897,7 +8960,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8910,7 +8973,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -8942,7 +9005,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8954,7 +9017,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8967,7 +9030,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -8979,7 +9042,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8991,7 +9054,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9004,7 +9067,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -9022,7 +9085,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9034,7 +9097,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9047,7 +9110,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 type ListCertificatesRequest struct {
@@ -9058,7 +9121,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9070,7 +9133,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9083,7 +9146,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 type ListCertificatesReply struct {
@@ -9101,7 +9164,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9113,7 +9176,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9126,7 +9189,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -9169,7 +9232,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9181,7 +9244,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9194,7 +9257,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -9229,7 +9292,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9241,7 +9304,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9254,7 +9317,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -9291,7 +9354,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9303,7 +9366,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9316,7 +9379,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -9362,7 +9425,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9374,7 +9437,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9387,7 +9450,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 type RenewCoordinatorRequest struct {
@@ -9399,7 +9462,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9411,7 +9474,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9424,7 +9487,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -9442,7 +9505,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9454,7 +9517,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9467,7 +9530,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 type AdmitOfficerRequest struct {
@@ -9482,7 +9545,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9494,7 +9557,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9507,7 +9570,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -9546,7 +9609,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9558,7 +9621,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9571,7 +9634,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 type ListJobsRequest struct {
@@ -9584,7 +9647,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9596,7 +9659,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9609,7 +9672,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -9636,7 +9699,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9648,7 +9711,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9661,7 +9724,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -9692,7 +9755,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9704,7 +9767,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9717,7 +9780,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -9776,7 +9839,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9788,7 +9851,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9801,7 +9864,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -9841,7 +9904,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9853,7 +9916,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9866,7 +9929,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -9884,7 +9947,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9896,7 +9959,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9909,7 +9972,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 type DeleteReleaseRequest struct {
@@ -9922,7 +9985,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9934,7 +9997,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9947,7 +10010,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -9972,7 +10035,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9984,7 +10047,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9997,7 +10060,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 type PushRequest struct {
@@ -10015,7 +10078,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10027,7 +10090,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10040,7 +10103,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -10126,7 +10189,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10138,7 +10201,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10151,7 +10214,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -10181,7 +10244,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10193,7 +10256,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10206,7 +10269,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -10247,7 +10310,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10259,7 +10322,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10272,7 +10335,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -10299,7 +10362,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10311,7 +10374,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10324,7 +10387,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -10384,7 +10447,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10396,7 +10459,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10409,7 +10472,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -10531,7 +10594,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10543,7 +10606,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10556,7 +10619,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -10607,7 +10670,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10619,7 +10682,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10632,7 +10695,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -10708,7 +10771,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +10783,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +10796,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *JobChange) GetKey() string {
@@ -10765,7 +10828,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10777,7 +10840,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10790,7 +10853,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -10897,7 +10960,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10909,7 +10972,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10922,7 +10985,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *JobStatus) GetHeld() uint64 {
@@ -11299,7 +11362,7 @@ type RunStatus struct {
 
 func (x *RunStatus) Reset() {
 	*x = RunStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11311,7 +11374,7 @@ func (x *RunStatus) String() string {
 func (*RunStatus) ProtoMessage() {}
 
 func (x *RunStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11324,7 +11387,7 @@ func (x *RunStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatus.ProtoReflect.Descriptor instead.
 func (*RunStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RunStatus) GetNumber() uint64 {
@@ -11465,7 +11528,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11477,7 +11540,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11490,7 +11553,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -11551,7 +11614,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11563,7 +11626,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11576,7 +11639,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -11719,7 +11782,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11731,7 +11794,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11744,7 +11807,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -11800,7 +11863,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11812,7 +11875,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11825,7 +11888,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -11900,7 +11963,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11912,7 +11975,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11925,7 +11988,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -11961,7 +12024,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11973,7 +12036,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11986,7 +12049,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -12107,7 +12170,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12119,7 +12182,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12132,7 +12195,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -12213,7 +12276,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12225,7 +12288,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12238,7 +12301,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 type PolicyRequest struct {
@@ -12249,7 +12312,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12261,7 +12324,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12274,7 +12337,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 type Policy struct {
@@ -12298,7 +12361,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12310,7 +12373,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12323,7 +12386,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -12391,7 +12454,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12403,7 +12466,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12416,7 +12479,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -12434,7 +12497,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12446,7 +12509,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12459,7 +12522,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 type ProposeRequest struct {
@@ -12471,7 +12534,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12483,7 +12546,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12496,7 +12559,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -12518,7 +12581,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12530,7 +12593,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12543,7 +12606,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -12593,7 +12656,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12605,7 +12668,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12618,7 +12681,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -12702,7 +12765,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12714,7 +12777,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12727,7 +12790,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -12809,7 +12872,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12821,7 +12884,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12834,7 +12897,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -12988,7 +13051,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13000,7 +13063,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13013,7 +13076,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -13056,19 +13119,20 @@ type Sighting struct {
 	// Time since the poll that sent or confirmed the report and the certificate expiry.
 	ReportAgoMs uint64 `protobuf:"varint,12,opt,name=report_ago_ms,json=reportAgoMs,proto3" json:"report_ago_ms,omitempty"`
 	Resting     bool   `protobuf:"varint,75,opt,name=resting,proto3" json:"resting,omitempty"` // see NodeStatus.resting
-	// Digest of the node's Condition; 0 if it reports none. This field and the next are set only if
-	// the request had reports.
+	// Digest of the node's Condition; 0 if it reports none. It is set only if the request had
+	// reports.
 	ConditionDigest uint64 `protobuf:"fixed64,120,opt,name=condition_digest,json=conditionDigest,proto3" json:"condition_digest,omitempty"`
 	// Time since the poll that sent or confirmed the Condition; 0 if there was none.
-	ConditionAgoMs uint64  `protobuf:"varint,121,opt,name=condition_ago_ms,json=conditionAgoMs,proto3" json:"condition_ago_ms,omitempty"`
-	UnfitCause     *Reason `protobuf:"bytes,180,opt,name=unfit_cause,json=unfitCause,proto3" json:"unfit_cause,omitempty"`
+	ConditionAgoMs uint64   `protobuf:"varint,121,opt,name=condition_ago_ms,json=conditionAgoMs,proto3" json:"condition_ago_ms,omitempty"`
+	UnfitCause     *Reason  `protobuf:"bytes,180,opt,name=unfit_cause,json=unfitCause,proto3" json:"unfit_cause,omitempty"`
+	ImportAlerts   []string `protobuf:"bytes,270,rep,name=import_alerts,json=importAlerts,proto3" json:"import_alerts,omitempty"` // the tables for which the node reports the code "import"
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13080,7 +13144,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13093,7 +13157,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Sighting) GetNode() string {
@@ -13222,6 +13286,13 @@ func (x *Sighting) GetUnfitCause() *Reason {
 	return nil
 }
 
+func (x *Sighting) GetImportAlerts() []string {
+	if x != nil {
+		return x.ImportAlerts
+	}
+	return nil
+}
+
 type NodeDecline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -13233,7 +13304,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13245,7 +13316,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13258,7 +13329,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -13292,7 +13363,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13304,7 +13375,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13317,7 +13388,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -13344,7 +13415,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13356,7 +13427,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13369,7 +13440,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -13394,7 +13465,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13406,7 +13477,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13419,7 +13490,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 type CommittedReply struct {
@@ -13431,7 +13502,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13443,7 +13514,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13456,7 +13527,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -13530,7 +13601,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13542,7 +13613,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13555,7 +13626,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -14282,7 +14353,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14294,7 +14365,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14307,7 +14378,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -14327,7 +14398,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14339,7 +14410,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14352,7 +14423,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -14384,7 +14455,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14396,7 +14467,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14409,7 +14480,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Act) GetName() string {
@@ -14457,7 +14528,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14469,7 +14540,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14482,7 +14553,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -14505,7 +14576,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14517,7 +14588,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14530,7 +14601,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -14579,7 +14650,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14591,7 +14662,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14604,7 +14675,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -14637,7 +14708,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14649,7 +14720,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14662,7 +14733,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -14686,7 +14757,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14698,7 +14769,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14711,7 +14782,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *CreateToken) GetId() string {
@@ -14769,7 +14840,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14781,7 +14852,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14794,7 +14865,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -14843,7 +14914,7 @@ type RenewDevice struct {
 
 func (x *RenewDevice) Reset() {
 	*x = RenewDevice{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14855,7 +14926,7 @@ func (x *RenewDevice) String() string {
 func (*RenewDevice) ProtoMessage() {}
 
 func (x *RenewDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14868,7 +14939,7 @@ func (x *RenewDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDevice.ProtoReflect.Descriptor instead.
 func (*RenewDevice) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *RenewDevice) GetName() string {
@@ -14895,7 +14966,7 @@ type ExpireDevices struct {
 
 func (x *ExpireDevices) Reset() {
 	*x = ExpireDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14907,7 +14978,7 @@ func (x *ExpireDevices) String() string {
 func (*ExpireDevices) ProtoMessage() {}
 
 func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14920,7 +14991,7 @@ func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDevices.ProtoReflect.Descriptor instead.
 func (*ExpireDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ExpireDevices) GetTimeMs() int64 {
@@ -14958,7 +15029,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14970,7 +15041,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14983,7 +15054,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -15112,7 +15183,7 @@ type JobRoutine struct {
 
 func (x *JobRoutine) Reset() {
 	*x = JobRoutine{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15124,7 +15195,7 @@ func (x *JobRoutine) String() string {
 func (*JobRoutine) ProtoMessage() {}
 
 func (x *JobRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15137,7 +15208,7 @@ func (x *JobRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRoutine.ProtoReflect.Descriptor instead.
 func (*JobRoutine) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *JobRoutine) GetAt() string {
@@ -15178,7 +15249,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15190,7 +15261,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15203,7 +15274,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Reads) GetTable() string {
@@ -15261,7 +15332,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15273,7 +15344,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15286,7 +15357,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -15340,7 +15411,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15352,7 +15423,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15365,7 +15436,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -15507,7 +15578,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15519,7 +15590,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15532,7 +15603,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -15579,7 +15650,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15591,7 +15662,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15604,7 +15675,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -15661,7 +15732,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15673,7 +15744,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15686,7 +15757,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *Share) GetNode() string {
@@ -15717,7 +15788,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15729,7 +15800,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15742,7 +15813,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -15793,7 +15864,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15805,7 +15876,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15818,7 +15889,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -15863,7 +15934,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15875,7 +15946,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15888,7 +15959,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -15934,7 +16005,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15946,7 +16017,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15959,7 +16030,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -16022,7 +16093,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16034,7 +16105,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16047,7 +16118,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *Accepted) GetNode() string {
@@ -16084,7 +16155,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16096,7 +16167,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16109,7 +16180,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -16153,7 +16224,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16165,7 +16236,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16178,7 +16249,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -16253,7 +16324,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16265,7 +16336,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16278,7 +16349,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -16420,7 +16491,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16432,7 +16503,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16445,7 +16516,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Estimate) GetNodes() uint64 {
@@ -16525,7 +16596,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16537,7 +16608,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16550,7 +16621,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -16606,7 +16677,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16618,7 +16689,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16631,7 +16702,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -16718,7 +16789,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16730,7 +16801,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16743,7 +16814,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -16828,7 +16899,7 @@ type GateDecision struct {
 
 func (x *GateDecision) Reset() {
 	*x = GateDecision{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16840,7 +16911,7 @@ func (x *GateDecision) String() string {
 func (*GateDecision) ProtoMessage() {}
 
 func (x *GateDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16853,7 +16924,7 @@ func (x *GateDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateDecision.ProtoReflect.Descriptor instead.
 func (*GateDecision) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *GateDecision) GetNewest() uint64 {
@@ -16890,7 +16961,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16902,7 +16973,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16915,7 +16986,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -16962,7 +17033,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16974,7 +17045,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16987,7 +17058,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -17006,7 +17077,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17018,7 +17089,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17031,7 +17102,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -17051,7 +17122,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17063,7 +17134,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17076,7 +17147,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -17102,7 +17173,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17114,7 +17185,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17127,7 +17198,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -17147,7 +17218,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17159,7 +17230,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17172,7 +17243,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -17192,7 +17263,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17204,7 +17275,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17217,7 +17288,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -17249,7 +17320,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17261,7 +17332,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17274,7 +17345,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -17338,7 +17409,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17350,7 +17421,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17363,7 +17434,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -17406,7 +17477,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17418,7 +17489,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17431,7 +17502,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -17460,7 +17531,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17472,7 +17543,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17485,7 +17556,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -17534,7 +17605,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17546,7 +17617,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17559,7 +17630,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -17660,7 +17731,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17672,7 +17743,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17685,7 +17756,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -17735,7 +17806,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17747,7 +17818,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17760,7 +17831,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -17798,7 +17869,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17810,7 +17881,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17823,7 +17894,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *EndJob) GetJob() string {
@@ -17889,7 +17960,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17901,7 +17972,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17914,7 +17985,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -17971,7 +18042,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17983,7 +18054,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17996,7 +18067,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -18031,7 +18102,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18043,7 +18114,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18056,7 +18127,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -18085,7 +18156,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18097,7 +18168,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18110,7 +18181,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -18148,7 +18219,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18160,7 +18231,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18173,7 +18244,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -18216,7 +18287,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18228,7 +18299,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18241,7 +18312,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -18272,7 +18343,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18284,7 +18355,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18297,7 +18368,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -18342,7 +18413,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18354,7 +18425,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18367,7 +18438,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *RollBack) GetModel() string {
@@ -18418,7 +18489,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18430,7 +18501,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18443,7 +18514,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -18485,7 +18556,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18497,7 +18568,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18510,7 +18581,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -18538,7 +18609,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18550,7 +18621,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18563,7 +18634,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -18587,7 +18658,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18599,7 +18670,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18612,7 +18683,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -18643,7 +18714,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18655,7 +18726,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18668,7 +18739,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -18703,7 +18774,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18715,7 +18786,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18728,7 +18799,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -18756,7 +18827,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18768,7 +18839,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18781,7 +18852,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -18806,7 +18877,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18818,7 +18889,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18831,7 +18902,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 type ListOrdersRequest struct {
@@ -18844,7 +18915,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18856,7 +18927,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18869,7 +18940,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -18897,7 +18968,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18909,7 +18980,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18922,7 +18993,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -18958,7 +19029,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18970,7 +19041,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18983,7 +19054,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *MovedNode) GetName() string {
@@ -19021,7 +19092,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19033,7 +19104,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19046,7 +19117,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -19099,7 +19170,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19111,7 +19182,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19124,7 +19195,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -19190,7 +19261,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19202,7 +19273,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19215,7 +19286,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -19259,7 +19330,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19271,7 +19342,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19284,7 +19355,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -19321,7 +19392,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19333,7 +19404,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19346,7 +19417,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -19394,7 +19465,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19406,7 +19477,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19419,7 +19490,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -19445,7 +19516,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19457,7 +19528,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19470,7 +19541,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -19492,7 +19563,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19504,7 +19575,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19517,7 +19588,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -19537,7 +19608,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19549,7 +19620,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19562,7 +19633,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -19588,7 +19659,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19600,7 +19671,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19613,7 +19684,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -19656,7 +19727,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19668,7 +19739,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19681,7 +19752,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -19717,7 +19788,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19729,7 +19800,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19742,7 +19813,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -19816,7 +19887,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19828,7 +19899,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19841,7 +19912,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -19920,7 +19991,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19932,7 +20003,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19945,7 +20016,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -19995,7 +20066,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20007,7 +20078,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20020,7 +20091,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -20057,7 +20128,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20069,7 +20140,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20082,7 +20153,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -20126,7 +20197,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20138,7 +20209,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20151,7 +20222,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -20192,7 +20263,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20204,7 +20275,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20217,7 +20288,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *OddNode) GetNode() string {
@@ -20239,7 +20310,7 @@ func (x *OddNode) GetColumns() []*OddColumn {
 type Condition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why the node reports nothing about its rows, such as "its rows are protected". If it is set,
-	// the only other fields that are set are disk_low and rests_until_ms.
+	// the only other fields that are set are disk_low, rests_until_ms and codes.
 	Withheld string `protobuf:"bytes,1,opt,name=withheld,proto3" json:"withheld,omitempty"`
 	DiskLow  bool   `protobuf:"varint,2,opt,name=disk_low,json=diskLow,proto3" json:"disk_low,omitempty"` // true if less than a tenth of the node's disk is free
 	// If the node is outside its training hours, the Unix time at which they resume.
@@ -20248,13 +20319,15 @@ type Condition struct {
 	Tables          []*TableCondition `protobuf:"bytes,5,rep,name=tables,proto3" json:"tables,omitempty"`                                             // sorted by name; at most 16
 	Models          []*ModelCondition `protobuf:"bytes,6,rep,name=models,proto3" json:"models,omitempty"`                                             // sorted by name; at most 16
 	Proposals       []*ValueProposal  `protobuf:"bytes,210,rep,name=proposals,proto3" json:"proposals,omitempty"`                                     // at most 256 values in total
+	Codes           []*AlertCode      `protobuf:"bytes,270,rep,name=codes,proto3" json:"codes,omitempty"`                                             // the open alerts of masked tables and their models; at most 128
+	MaskedTables    []string          `protobuf:"bytes,271,rep,name=masked_tables,json=maskedTables,proto3" json:"masked_tables,omitempty"`           // the tables that `tables` omits; at most 16
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20266,7 +20339,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20279,7 +20352,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -20331,6 +20404,73 @@ func (x *Condition) GetProposals() []*ValueProposal {
 	return nil
 }
 
+func (x *Condition) GetCodes() []*AlertCode {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
+func (x *Condition) GetMaskedTables() []string {
+	if x != nil {
+		return x.MaskedTables
+	}
+	return nil
+}
+
+// AlertCode is an open alert of a masked node, without any column, value, figure or time.
+type AlertCode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`       // from the closed list in internal/alerts/alertcode
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"` // the name of a table or of a model, depending on the code
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlertCode) Reset() {
+	*x = AlertCode{}
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlertCode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlertCode) ProtoMessage() {}
+
+func (x *AlertCode) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlertCode.ProtoReflect.Descriptor instead.
+func (*AlertCode) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+}
+
+func (x *AlertCode) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *AlertCode) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
 // ShareableColumns lists the columns for which a job's terms allow value proposals.
 type ShareableColumns struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -20342,7 +20482,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20354,7 +20494,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20367,7 +20507,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -20396,7 +20536,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20408,7 +20548,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20421,7 +20561,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -20457,7 +20597,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20469,7 +20609,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20482,7 +20622,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -20524,7 +20664,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20536,7 +20676,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20549,7 +20689,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -20639,7 +20779,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20651,7 +20791,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20664,7 +20804,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -20789,7 +20929,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20801,7 +20941,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20814,7 +20954,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -20868,7 +21008,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20880,7 +21020,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20893,7 +21033,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -20939,7 +21079,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20951,7 +21091,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20964,7 +21104,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 type Overview struct {
@@ -20987,7 +21127,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20999,7 +21139,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21012,7 +21152,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *Overview) GetCluster() string {
@@ -21102,7 +21242,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21114,7 +21254,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21127,7 +21267,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -21154,7 +21294,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21166,7 +21306,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21179,7 +21319,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -21276,7 +21416,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21288,7 +21428,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21301,7 +21441,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -21470,7 +21610,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21482,7 +21622,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21495,7 +21635,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -21537,7 +21677,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21549,7 +21689,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21562,7 +21702,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -21605,7 +21745,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21617,7 +21757,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21630,7 +21770,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *Concern) GetKind() string {
@@ -21921,7 +22061,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
 	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
-	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xcb\x06\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\x80\a\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -21949,7 +22089,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04stay\x18\x8e\x02 \x01(\bR\x04stay\x12\x1f\n" +
 	"\vcap_epsilon\x18\x1e \x01(\x01R\n" +
 	"capEpsilon\x12\x1b\n" +
-	"\tcap_delta\x18\x1f \x01(\x01R\bcapDelta\"3\n" +
+	"\tcap_delta\x18\x1f \x01(\x01R\bcapDelta\x123\n" +
+	"\n" +
+	"mask_rules\x18\x8f\x02 \x01(\v2\x13.choir.v1.MaskRulesR\tmaskRules\"D\n" +
+	"\tMaskRules\x12\x1f\n" +
+	"\valert_codes\x18\x01 \x01(\bR\n" +
+	"alertCodes\x12\x16\n" +
+	"\x06tables\x18\x02 \x03(\tR\x06tables\"3\n" +
 	"\tEnclosure\x12\x12\n" +
 	"\x04base\x18\x01 \x01(\fR\x04base\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"Z\n" +
@@ -22825,7 +22971,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
-	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xe4\x04\n" +
+	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\x8a\x05\n" +
 	"\bSighting\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12\x1a\n" +
@@ -22848,7 +22994,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x10condition_digest\x18x \x01(\x06R\x0fconditionDigest\x12(\n" +
 	"\x10condition_ago_ms\x18y \x01(\x04R\x0econditionAgoMs\x122\n" +
 	"\vunfit_cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\n" +
-	"unfitCause\"b\n" +
+	"unfitCause\x12$\n" +
+	"\rimport_alerts\x18\x8e\x02 \x03(\tR\fimportAlerts\"b\n" +
 	"\vNodeDecline\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12'\n" +
@@ -23419,7 +23566,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tsince_day\x18\x04 \x01(\rR\bsinceDay\"L\n" +
 	"\aOddNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns\"\xb0\x02\n" +
+	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns\"\x82\x03\n" +
 	"\tCondition\x12\x1a\n" +
 	"\bwithheld\x18\x01 \x01(\tR\bwithheld\x12\x19\n" +
 	"\bdisk_low\x18\x02 \x01(\bR\adiskLow\x12$\n" +
@@ -23427,7 +23574,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x11disk_free_percent\x18\x04 \x01(\rR\x0fdiskFreePercent\x120\n" +
 	"\x06tables\x18\x05 \x03(\v2\x18.choir.v1.TableConditionR\x06tables\x120\n" +
 	"\x06models\x18\x06 \x03(\v2\x18.choir.v1.ModelConditionR\x06models\x126\n" +
-	"\tproposals\x18\xd2\x01 \x03(\v2\x17.choir.v1.ValueProposalR\tproposals\">\n" +
+	"\tproposals\x18\xd2\x01 \x03(\v2\x17.choir.v1.ValueProposalR\tproposals\x12*\n" +
+	"\x05codes\x18\x8e\x02 \x03(\v2\x13.choir.v1.AlertCodeR\x05codes\x12$\n" +
+	"\rmasked_tables\x18\x8f\x02 \x03(\tR\fmaskedTables\"9\n" +
+	"\tAlertCode\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\">\n" +
 	"\x10ShareableColumns\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\"Q\n" +
@@ -23686,7 +23838,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 274)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 276)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -23734,250 +23886,252 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Decline)(nil),                   // 43: choir.v1.Decline
 	(*TrainerFailure)(nil),            // 44: choir.v1.TrainerFailure
 	(*PollReply)(nil),                 // 45: choir.v1.PollReply
-	(*Enclosure)(nil),                 // 46: choir.v1.Enclosure
-	(*ProveHeadRequest)(nil),          // 47: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 48: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 49: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 50: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 51: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 52: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 53: choir.v1.Task
-	(*LabelStatuses)(nil),             // 54: choir.v1.LabelStatuses
-	(*ExchangeRequest)(nil),           // 55: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 56: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 57: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 58: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 59: choir.v1.JobSpec
-	(*Examples)(nil),                  // 60: choir.v1.Examples
-	(*LabelMatch)(nil),                // 61: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 62: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 63: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 64: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 65: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 66: choir.v1.Outcome
-	(*Receipt)(nil),                   // 67: choir.v1.Receipt
-	(*Refusal)(nil),                   // 68: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 69: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 70: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 71: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 72: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 73: choir.v1.Release
-	(*Canary)(nil),                    // 74: choir.v1.Canary
-	(*ServingSum)(nil),                // 75: choir.v1.ServingSum
-	(*Variant)(nil),                   // 76: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 77: choir.v1.EvaluationSum
-	(*BaselineMetrics)(nil),           // 78: choir.v1.BaselineMetrics
-	(*Scorecard)(nil),                 // 79: choir.v1.Scorecard
-	(*Standing)(nil),                  // 80: choir.v1.Standing
-	(*Backtest)(nil),                  // 81: choir.v1.Backtest
-	(*Figure)(nil),                    // 82: choir.v1.Figure
-	(*Measurement)(nil),               // 83: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 84: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 85: choir.v1.StepTime
-	(*Straggler)(nil),                 // 86: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 87: choir.v1.RoundTime
-	(*Usage)(nil),                     // 88: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 89: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 90: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 91: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 92: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 93: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 94: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 95: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 96: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 97: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 98: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 99: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 100: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 101: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 102: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 103: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 104: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 105: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 106: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 107: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 108: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 109: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 110: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 111: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 112: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 113: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 114: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 115: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 116: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 117: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 118: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 119: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 120: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 121: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 122: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 123: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 124: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 125: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 126: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 127: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 128: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 129: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 130: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 131: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 132: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 133: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 134: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 135: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 136: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 137: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 138: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 139: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 140: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 141: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 142: choir.v1.JobStatus
-	(*RunStatus)(nil),                 // 143: choir.v1.RunStatus
-	(*SlowNode)(nil),                  // 144: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 145: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 146: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 147: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 148: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 149: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 150: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 151: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 152: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 153: choir.v1.Policy
-	(*DecideRequest)(nil),             // 154: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 155: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 156: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 157: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 158: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 159: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 160: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 161: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 162: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 163: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 164: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 165: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 166: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 167: choir.v1.CommittedReply
-	(*Command)(nil),                   // 168: choir.v1.Command
-	(*Weights)(nil),                   // 169: choir.v1.Weights
-	(*FileWeights)(nil),               // 170: choir.v1.FileWeights
-	(*Act)(nil),                       // 171: choir.v1.Act
-	(*RestoreCluster)(nil),            // 172: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 173: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 174: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 175: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 176: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 177: choir.v1.Enrol
-	(*RenewDevice)(nil),               // 178: choir.v1.RenewDevice
-	(*ExpireDevices)(nil),             // 179: choir.v1.ExpireDevices
-	(*SubmitJob)(nil),                 // 180: choir.v1.SubmitJob
-	(*JobRoutine)(nil),                // 181: choir.v1.JobRoutine
-	(*Reads)(nil),                     // 182: choir.v1.Reads
-	(*Prices)(nil),                    // 183: choir.v1.Prices
-	(*OpenRound)(nil),                 // 184: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 185: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 186: choir.v1.FixGroups
-	(*Share)(nil),                     // 187: choir.v1.Share
-	(*GroupTerms)(nil),                // 188: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 189: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 190: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 191: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 192: choir.v1.Accepted
-	(*CutRound)(nil),                  // 193: choir.v1.CutRound
-	(*Charge)(nil),                    // 194: choir.v1.Charge
-	(*CloseRound)(nil),                // 195: choir.v1.CloseRound
-	(*Estimate)(nil),                  // 196: choir.v1.Estimate
-	(*Shadow)(nil),                    // 197: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 198: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 199: choir.v1.PublishRelease
-	(*GateDecision)(nil),              // 200: choir.v1.GateDecision
-	(*RecordIncident)(nil),            // 201: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 202: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 203: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 204: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 205: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 206: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 207: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 208: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 209: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 210: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 211: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 212: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 213: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 214: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 215: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 216: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 217: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 218: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 219: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 220: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 221: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 222: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 223: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 224: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 225: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 226: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 227: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 228: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 229: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 230: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 231: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 232: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 233: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 234: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 235: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 236: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 237: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 238: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 239: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 240: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 241: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 242: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 243: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 244: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 245: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 246: choir.v1.RunPlan
-	(*Review)(nil),                    // 247: choir.v1.Review
-	(*ModelReview)(nil),               // 248: choir.v1.ModelReview
-	(*Moments)(nil),                   // 249: choir.v1.Moments
-	(*ColumnReview)(nil),              // 250: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 251: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 252: choir.v1.OddNode
-	(*Condition)(nil),                 // 253: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 254: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 255: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 256: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 257: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 258: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 259: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 260: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 261: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 262: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 263: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 264: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 265: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 266: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 267: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 268: choir.v1.Concern
-	nil,                               // 269: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 270: choir.v1.LabelStatuses.CancelledAliasesEntry
-	nil,                               // 271: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 272: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 273: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 274: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 275: choir.v1.OrderStatus.SkippedEntry
-	nil,                               // 276: choir.v1.SyncOrdersReply.RepeatedAsEntry
+	(*MaskRules)(nil),                 // 46: choir.v1.MaskRules
+	(*Enclosure)(nil),                 // 47: choir.v1.Enclosure
+	(*ProveHeadRequest)(nil),          // 48: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 49: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 50: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 51: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 52: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 53: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 54: choir.v1.Task
+	(*LabelStatuses)(nil),             // 55: choir.v1.LabelStatuses
+	(*ExchangeRequest)(nil),           // 56: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 57: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 58: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 59: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 60: choir.v1.JobSpec
+	(*Examples)(nil),                  // 61: choir.v1.Examples
+	(*LabelMatch)(nil),                // 62: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 63: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 64: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 65: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 66: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 67: choir.v1.Outcome
+	(*Receipt)(nil),                   // 68: choir.v1.Receipt
+	(*Refusal)(nil),                   // 69: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 70: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 71: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 72: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 73: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 74: choir.v1.Release
+	(*Canary)(nil),                    // 75: choir.v1.Canary
+	(*ServingSum)(nil),                // 76: choir.v1.ServingSum
+	(*Variant)(nil),                   // 77: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 78: choir.v1.EvaluationSum
+	(*BaselineMetrics)(nil),           // 79: choir.v1.BaselineMetrics
+	(*Scorecard)(nil),                 // 80: choir.v1.Scorecard
+	(*Standing)(nil),                  // 81: choir.v1.Standing
+	(*Backtest)(nil),                  // 82: choir.v1.Backtest
+	(*Figure)(nil),                    // 83: choir.v1.Figure
+	(*Measurement)(nil),               // 84: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 85: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 86: choir.v1.StepTime
+	(*Straggler)(nil),                 // 87: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 88: choir.v1.RoundTime
+	(*Usage)(nil),                     // 89: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 90: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 91: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 92: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 93: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 94: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 95: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 96: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 97: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 98: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 99: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 100: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 101: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 102: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 103: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 104: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 105: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 106: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 107: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 108: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 109: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 110: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 111: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 112: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 113: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 114: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 115: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 116: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 117: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 118: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 119: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 120: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 121: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 122: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 123: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 124: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 125: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 126: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 127: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 128: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 129: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 130: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 131: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 132: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 133: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 134: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 135: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 136: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 137: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 138: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 139: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 140: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 141: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 142: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 143: choir.v1.JobStatus
+	(*RunStatus)(nil),                 // 144: choir.v1.RunStatus
+	(*SlowNode)(nil),                  // 145: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 146: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 147: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 148: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 149: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 150: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 151: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 152: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 153: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 154: choir.v1.Policy
+	(*DecideRequest)(nil),             // 155: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 156: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 157: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 158: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 159: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 160: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 161: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 162: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 163: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 164: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 165: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 166: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 167: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 168: choir.v1.CommittedReply
+	(*Command)(nil),                   // 169: choir.v1.Command
+	(*Weights)(nil),                   // 170: choir.v1.Weights
+	(*FileWeights)(nil),               // 171: choir.v1.FileWeights
+	(*Act)(nil),                       // 172: choir.v1.Act
+	(*RestoreCluster)(nil),            // 173: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 174: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 175: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 176: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 177: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 178: choir.v1.Enrol
+	(*RenewDevice)(nil),               // 179: choir.v1.RenewDevice
+	(*ExpireDevices)(nil),             // 180: choir.v1.ExpireDevices
+	(*SubmitJob)(nil),                 // 181: choir.v1.SubmitJob
+	(*JobRoutine)(nil),                // 182: choir.v1.JobRoutine
+	(*Reads)(nil),                     // 183: choir.v1.Reads
+	(*Prices)(nil),                    // 184: choir.v1.Prices
+	(*OpenRound)(nil),                 // 185: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 186: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 187: choir.v1.FixGroups
+	(*Share)(nil),                     // 188: choir.v1.Share
+	(*GroupTerms)(nil),                // 189: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 190: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 191: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 192: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 193: choir.v1.Accepted
+	(*CutRound)(nil),                  // 194: choir.v1.CutRound
+	(*Charge)(nil),                    // 195: choir.v1.Charge
+	(*CloseRound)(nil),                // 196: choir.v1.CloseRound
+	(*Estimate)(nil),                  // 197: choir.v1.Estimate
+	(*Shadow)(nil),                    // 198: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 199: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 200: choir.v1.PublishRelease
+	(*GateDecision)(nil),              // 201: choir.v1.GateDecision
+	(*RecordIncident)(nil),            // 202: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 203: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 204: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 205: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 206: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 207: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 208: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 209: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 210: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 211: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 212: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 213: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 214: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 215: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 216: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 217: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 218: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 219: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 220: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 221: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 222: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 223: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 224: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 225: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 226: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 227: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 228: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 229: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 230: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 231: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 232: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 233: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 234: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 235: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 236: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 237: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 238: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 239: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 240: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 241: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 242: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 243: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 244: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 245: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 246: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 247: choir.v1.RunPlan
+	(*Review)(nil),                    // 248: choir.v1.Review
+	(*ModelReview)(nil),               // 249: choir.v1.ModelReview
+	(*Moments)(nil),                   // 250: choir.v1.Moments
+	(*ColumnReview)(nil),              // 251: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 252: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 253: choir.v1.OddNode
+	(*Condition)(nil),                 // 254: choir.v1.Condition
+	(*AlertCode)(nil),                 // 255: choir.v1.AlertCode
+	(*ShareableColumns)(nil),          // 256: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 257: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 258: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 259: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 260: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 261: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 262: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 263: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 264: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 265: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 266: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 267: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 268: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 269: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 270: choir.v1.Concern
+	nil,                               // 271: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 272: choir.v1.LabelStatuses.CancelledAliasesEntry
+	nil,                               // 273: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 274: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 275: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 276: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 277: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 278: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	59,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	59,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	60,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	60,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
 	13,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
 	13,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
 	12,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
 	14,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	14,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	174, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	175, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	269, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	271, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -23985,418 +24139,420 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	253, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	254, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	251, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	252, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
 	41,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
 	35,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
 	41,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
-	53,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	51,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	52,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	50,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	52,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	237, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	254, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
-	46,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
-	49,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	35,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	35,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 40: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	59,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	34,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	33,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	35,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	245, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	245, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	54,  // 47: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
-	270, // 48: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
-	35,  // 49: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 50: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 51: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	55,  // 52: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	61,  // 53: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	60,  // 54: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	52,  // 55: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	63,  // 56: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	35,  // 57: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	66,  // 58: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	35,  // 59: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	67,  // 60: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	68,  // 61: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	33,  // 62: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	33,  // 63: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	47,  // 64: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	48,  // 65: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	76,  // 66: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	33,  // 67: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	74,  // 68: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	101, // 69: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	245, // 70: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	245, // 71: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	80,  // 72: choir.v1.Release.standing:type_name -> choir.v1.Standing
-	75,  // 73: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	75,  // 74: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	77,  // 75: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	82,  // 76: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	82,  // 77: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	78,  // 78: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	79,  // 79: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
-	82,  // 80: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	82,  // 81: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	41,  // 82: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	81,  // 83: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	77,  // 84: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	79,  // 85: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
-	84,  // 86: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	85,  // 87: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	86,  // 88: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 89: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	85,  // 90: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	86,  // 91: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	271, // 92: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	93,  // 93: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	272, // 94: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	98,  // 95: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	273, // 96: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	102, // 97: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	38,  // 98: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	100, // 99: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	99,  // 100: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	41,  // 101: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	100, // 102: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	41,  // 103: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	109, // 104: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	116, // 105: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	217, // 106: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	117, // 107: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	217, // 108: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	217, // 109: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	142, // 110: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	137, // 111: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	70,  // 112: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	73,  // 113: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	59,  // 114: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	59,  // 115: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	81,  // 116: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	181, // 117: choir.v1.SubmitJobRequest.routine:type_name -> choir.v1.JobRoutine
-	139, // 118: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	140, // 119: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	140, // 120: choir.v1.JobUpdate.immediate:type_name -> choir.v1.JobChange
-	145, // 121: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	163, // 122: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	76,  // 123: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	144, // 124: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	246, // 125: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	247, // 126: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	252, // 127: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	59,  // 128: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	59,  // 129: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	139, // 130: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	44,  // 131: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	88,  // 132: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	88,  // 133: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	80,  // 134: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	41,  // 135: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	143, // 136: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
-	88,  // 137: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
-	41,  // 138: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
-	80,  // 139: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
-	77,  // 140: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	37,  // 141: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 142: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	77,  // 143: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	146, // 144: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	87,  // 145: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 146: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	147, // 147: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	187, // 148: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	150, // 149: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	98,  // 150: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	35,  // 151: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	52,  // 152: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	35,  // 153: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 154: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	163, // 155: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	163, // 156: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	162, // 157: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	161, // 158: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	159, // 159: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	256, // 160: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	44,  // 161: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	84,  // 162: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	41,  // 163: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	40,  // 164: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	37,  // 165: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	38,  // 166: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	41,  // 167: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	41,  // 168: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	33,  // 169: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	173, // 170: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	175, // 171: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	176, // 172: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	177, // 173: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	180, // 174: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	184, // 175: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	191, // 176: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	193, // 177: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	194, // 178: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	195, // 179: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	198, // 180: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	199, // 181: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	201, // 182: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	215, // 183: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	202, // 184: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	203, // 185: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	207, // 186: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	208, // 187: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	209, // 188: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	210, // 189: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	212, // 190: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	216, // 191: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	218, // 192: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	220, // 193: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	227, // 194: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	221, // 195: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	222, // 196: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	172, // 197: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	223, // 198: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	224, // 199: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	225, // 200: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	226, // 201: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	22,  // 202: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	211, // 203: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	186, // 204: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	190, // 205: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	228, // 206: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	229, // 207: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	204, // 208: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	17,  // 209: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	178, // 210: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	179, // 211: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	219, // 212: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	185, // 213: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	169, // 214: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	171, // 215: choir.v1.Command.act:type_name -> choir.v1.Act
-	169, // 216: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	83,  // 217: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	170, // 218: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	174, // 219: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	34,  // 220: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	274, // 221: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	59,  // 222: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	183, // 223: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	244, // 224: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	182, // 225: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	81,  // 226: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	181, // 227: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
-	35,  // 228: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 229: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	186, // 230: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	35,  // 231: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	35,  // 232: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	188, // 233: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	187, // 234: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	35,  // 235: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	35,  // 236: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	192, // 237: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	35,  // 238: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	35,  // 239: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	35,  // 240: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	77,  // 241: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	197, // 242: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	189, // 243: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	247, // 244: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	196, // 245: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
-	78,  // 246: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
-	248, // 247: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
-	35,  // 248: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 249: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 250: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	76,  // 251: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	77,  // 252: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	200, // 253: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
-	41,  // 254: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
-	35,  // 255: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	244, // 256: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	246, // 257: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	213, // 258: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	181, // 259: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	81,  // 260: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
-	214, // 261: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 262: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	217, // 263: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	217, // 264: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	235, // 265: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	234, // 266: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	236, // 267: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	275, // 268: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 269: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	240, // 270: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	237, // 271: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	276, // 272: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	245, // 273: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	245, // 274: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	248, // 275: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	250, // 276: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	249, // 277: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	249, // 278: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	251, // 279: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	257, // 280: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	258, // 281: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	255, // 282: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	260, // 283: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	259, // 284: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	265, // 285: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	268, // 286: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	263, // 287: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	264, // 288: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	82,  // 289: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	82,  // 290: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	266, // 291: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	267, // 292: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	80,  // 293: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	82,  // 294: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	79,  // 295: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	82,  // 296: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 297: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 298: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 299: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 300: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 301: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	62,  // 302: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	65,  // 303: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	69,  // 304: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	72,  // 305: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	55,  // 306: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	89,  // 307: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	91,  // 308: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	94,  // 309: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	96,  // 310: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	103, // 311: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	105, // 312: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	107, // 313: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	110, // 314: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	114, // 315: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	118, // 316: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	120, // 317: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	122, // 318: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	112, // 319: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	124, // 320: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	126, // 321: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	135, // 322: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	137, // 323: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	141, // 324: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	141, // 325: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	72,  // 326: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	69,  // 327: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	148, // 328: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	151, // 329: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	128, // 330: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	130, // 331: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	241, // 332: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	134, // 333: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	133, // 334: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	132, // 335: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	70,  // 336: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	152, // 337: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	154, // 338: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	230, // 339: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	232, // 340: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	238, // 341: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 342: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 343: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 344: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 345: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	205, // 346: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 347: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	242, // 348: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 349: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 350: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 351: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	47,  // 352: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	156, // 353: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	70,  // 354: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	69,  // 355: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	158, // 356: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	164, // 357: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	166, // 358: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	57,  // 359: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	261, // 360: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 361: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 362: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 363: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 364: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 365: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	64,  // 366: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	66,  // 367: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	70,  // 368: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	73,  // 369: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	56,  // 370: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	90,  // 371: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	92,  // 372: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	95,  // 373: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	97,  // 374: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	104, // 375: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	106, // 376: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	108, // 377: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	111, // 378: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	115, // 379: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	119, // 380: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	121, // 381: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	123, // 382: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	113, // 383: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	125, // 384: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	127, // 385: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	136, // 386: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	138, // 387: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	142, // 388: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	142, // 389: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	73,  // 390: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	70,  // 391: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	149, // 392: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	70,  // 393: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	129, // 394: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	131, // 395: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	70,  // 396: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	73,  // 397: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	73,  // 398: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	138, // 399: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 400: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	153, // 401: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	155, // 402: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	231, // 403: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	233, // 404: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	239, // 405: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 406: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 407: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 408: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 409: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	206, // 410: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 411: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	243, // 412: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 413: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 414: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 415: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	48,  // 416: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	157, // 417: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	71,  // 418: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	70,  // 419: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	160, // 420: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	165, // 421: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	167, // 422: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	58,  // 423: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	262, // 424: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	361, // [361:425] is the sub-list for method output_type
-	297, // [297:361] is the sub-list for method input_type
-	297, // [297:297] is the sub-list for extension type_name
-	297, // [297:297] is the sub-list for extension extendee
-	0,   // [0:297] is the sub-list for field type_name
+	54,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	52,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	53,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	51,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	53,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	238, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	256, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	47,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	46,  // 37: choir.v1.PollReply.mask_rules:type_name -> choir.v1.MaskRules
+	50,  // 38: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	35,  // 39: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	35,  // 40: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 41: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	60,  // 42: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	34,  // 43: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	33,  // 44: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	35,  // 45: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	246, // 46: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	246, // 47: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	55,  // 48: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
+	272, // 49: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
+	35,  // 50: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 51: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 52: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	56,  // 53: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	62,  // 54: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	61,  // 55: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	53,  // 56: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	64,  // 57: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	35,  // 58: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	67,  // 59: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	35,  // 60: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	68,  // 61: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	69,  // 62: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	33,  // 63: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	33,  // 64: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	48,  // 65: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	49,  // 66: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	77,  // 67: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	33,  // 68: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	75,  // 69: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	102, // 70: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	246, // 71: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	246, // 72: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	81,  // 73: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	76,  // 74: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	76,  // 75: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	78,  // 76: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	83,  // 77: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	83,  // 78: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	79,  // 79: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	80,  // 80: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
+	83,  // 81: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	83,  // 82: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	41,  // 83: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	82,  // 84: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	78,  // 85: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	80,  // 86: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
+	85,  // 87: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	86,  // 88: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	87,  // 89: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 90: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	86,  // 91: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	87,  // 92: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	273, // 93: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	94,  // 94: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	274, // 95: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	99,  // 96: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	275, // 97: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	103, // 98: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	38,  // 99: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	101, // 100: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	100, // 101: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	41,  // 102: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	101, // 103: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	41,  // 104: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	110, // 105: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	117, // 106: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	218, // 107: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	118, // 108: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	218, // 109: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	218, // 110: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	143, // 111: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	138, // 112: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	71,  // 113: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	74,  // 114: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	60,  // 115: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	60,  // 116: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	82,  // 117: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	182, // 118: choir.v1.SubmitJobRequest.routine:type_name -> choir.v1.JobRoutine
+	140, // 119: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	141, // 120: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	141, // 121: choir.v1.JobUpdate.immediate:type_name -> choir.v1.JobChange
+	146, // 122: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	164, // 123: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	77,  // 124: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	145, // 125: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	247, // 126: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	248, // 127: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	253, // 128: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	60,  // 129: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	60,  // 130: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	140, // 131: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	44,  // 132: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	89,  // 133: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	89,  // 134: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	81,  // 135: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	41,  // 136: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	144, // 137: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
+	89,  // 138: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
+	41,  // 139: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
+	81,  // 140: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
+	78,  // 141: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	37,  // 142: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 143: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	78,  // 144: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	147, // 145: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	88,  // 146: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 147: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	148, // 148: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	188, // 149: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	151, // 150: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	99,  // 151: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	35,  // 152: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	53,  // 153: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	35,  // 154: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 155: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	164, // 156: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	164, // 157: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	163, // 158: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	162, // 159: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	160, // 160: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	258, // 161: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	44,  // 162: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	85,  // 163: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	41,  // 164: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	40,  // 165: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	37,  // 166: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	38,  // 167: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	41,  // 168: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	41,  // 169: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	33,  // 170: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	174, // 171: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	176, // 172: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	177, // 173: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	178, // 174: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	181, // 175: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	185, // 176: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	192, // 177: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	194, // 178: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	195, // 179: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	196, // 180: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	199, // 181: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	200, // 182: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	202, // 183: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	216, // 184: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	203, // 185: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	204, // 186: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	208, // 187: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	209, // 188: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	210, // 189: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	211, // 190: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	213, // 191: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	217, // 192: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	219, // 193: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	221, // 194: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	228, // 195: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	222, // 196: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	223, // 197: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	173, // 198: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	224, // 199: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	225, // 200: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	226, // 201: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	227, // 202: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	22,  // 203: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	212, // 204: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	187, // 205: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	191, // 206: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	229, // 207: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	230, // 208: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	205, // 209: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 210: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	179, // 211: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	180, // 212: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	220, // 213: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	186, // 214: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	170, // 215: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	172, // 216: choir.v1.Command.act:type_name -> choir.v1.Act
+	170, // 217: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	84,  // 218: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	171, // 219: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	175, // 220: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	34,  // 221: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	276, // 222: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	60,  // 223: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	184, // 224: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	245, // 225: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	183, // 226: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	82,  // 227: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	182, // 228: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
+	35,  // 229: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 230: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	187, // 231: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	35,  // 232: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	35,  // 233: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	189, // 234: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	188, // 235: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	35,  // 236: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	35,  // 237: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	193, // 238: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	35,  // 239: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	35,  // 240: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	35,  // 241: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	78,  // 242: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	198, // 243: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	190, // 244: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	248, // 245: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	197, // 246: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
+	79,  // 247: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
+	249, // 248: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
+	35,  // 249: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 250: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 251: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	77,  // 252: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	78,  // 253: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	201, // 254: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
+	41,  // 255: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
+	35,  // 256: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	245, // 257: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	247, // 258: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	214, // 259: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	182, // 260: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	82,  // 261: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
+	215, // 262: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 263: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	218, // 264: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	218, // 265: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	236, // 266: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	235, // 267: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	237, // 268: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	277, // 269: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 270: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	241, // 271: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	238, // 272: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	278, // 273: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	246, // 274: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	246, // 275: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	249, // 276: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	251, // 277: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	250, // 278: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	250, // 279: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	252, // 280: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	259, // 281: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	260, // 282: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	257, // 283: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	255, // 284: choir.v1.Condition.codes:type_name -> choir.v1.AlertCode
+	262, // 285: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	261, // 286: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	267, // 287: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	270, // 288: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	265, // 289: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	266, // 290: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	83,  // 291: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	83,  // 292: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	268, // 293: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	269, // 294: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	81,  // 295: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	83,  // 296: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	80,  // 297: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	83,  // 298: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 299: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 300: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 301: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 302: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 303: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	63,  // 304: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	66,  // 305: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	70,  // 306: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	73,  // 307: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	56,  // 308: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	90,  // 309: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	92,  // 310: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	95,  // 311: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	97,  // 312: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	104, // 313: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	106, // 314: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	108, // 315: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	111, // 316: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	115, // 317: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	119, // 318: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	121, // 319: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	123, // 320: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	113, // 321: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	125, // 322: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	127, // 323: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	136, // 324: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	138, // 325: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	142, // 326: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	142, // 327: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	73,  // 328: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	70,  // 329: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	149, // 330: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	152, // 331: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	129, // 332: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	131, // 333: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	242, // 334: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	135, // 335: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	134, // 336: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	133, // 337: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	71,  // 338: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	153, // 339: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	155, // 340: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	231, // 341: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	233, // 342: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	239, // 343: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 344: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 345: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 346: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 347: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	206, // 348: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 349: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	243, // 350: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 351: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 352: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 353: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	48,  // 354: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	157, // 355: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	71,  // 356: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	70,  // 357: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	159, // 358: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	165, // 359: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	167, // 360: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	58,  // 361: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	263, // 362: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 363: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 364: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 365: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 366: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 367: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	65,  // 368: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	67,  // 369: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	71,  // 370: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	74,  // 371: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	57,  // 372: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	91,  // 373: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	93,  // 374: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	96,  // 375: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	98,  // 376: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	105, // 377: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	107, // 378: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	109, // 379: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	112, // 380: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	116, // 381: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	120, // 382: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	122, // 383: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	124, // 384: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	114, // 385: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	126, // 386: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	128, // 387: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	137, // 388: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	139, // 389: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	143, // 390: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	143, // 391: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	74,  // 392: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	71,  // 393: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	150, // 394: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	71,  // 395: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	130, // 396: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	132, // 397: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	71,  // 398: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	74,  // 399: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	74,  // 400: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	139, // 401: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 402: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	154, // 403: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	156, // 404: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	232, // 405: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	234, // 406: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	240, // 407: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 408: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 409: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 410: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 411: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	207, // 412: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 413: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	244, // 414: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 415: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 416: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 417: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	49,  // 418: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	158, // 419: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	72,  // 420: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	71,  // 421: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	161, // 422: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	166, // 423: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	168, // 424: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	59,  // 425: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	264, // 426: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	363, // [363:427] is the sub-list for method output_type
+	299, // [299:363] is the sub-list for method input_type
+	299, // [299:299] is the sub-list for extension type_name
+	299, // [299:299] is the sub-list for extension extendee
+	0,   // [0:299] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -24404,28 +24560,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[59].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[60].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[61].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[62].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[63].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[64].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[129].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[130].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[165].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[166].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -24478,7 +24634,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   274,
+			NumMessages:   276,
 			NumExtensions: 0,
 			NumServices:   22,
 		},

@@ -59,9 +59,12 @@ type File struct {
 	// job's releases; see docs/explanation/personal-models.md
 	Personalise *bool `yaml:"personalise"`
 	// report live metrics, drifted columns, import times and counts for canary releases to the
-	// coordinators; default: true. Less is reported if the node's rows are protected. See
-	// docs/explanation/live-quality.md
+	// coordinators; default: true. Masked tables report only alert codes, and private ones nothing.
+	// See docs/explanation/live-quality.md
 	Report *bool `yaml:"report"`
+	// agree to send alert codes. Only a node that was masked, or required masks, before version 7
+	// needs it; report: false stops the codes of any node
+	AlertCodes bool `yaml:"alert_codes"`
 	// set to "exact" to let the node answer "choir query" with exact statistics, for groups of ten
 	// or more customers. Comparing results can reveal rows, and quantiles reveal single values to
 	// the coordinators; see docs/how-to/query.md. Default: none
@@ -223,6 +226,7 @@ func (f File) Config() node.Config {
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Personalise, c.Report = f.Personalise, f.Report
+	c.AlertCodes = f.AlertCodes
 	c.Queries, c.RequireToken = f.Queries, f.RequireToken
 	c.Models, c.Keep, c.KeepGuests = strings.Join(f.Models, ","), f.Keep, f.KeepGuests
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll

@@ -193,7 +193,7 @@ func (c *statusCommand) printReported(out io.Writer, lines []string) {
 	const shown = 3
 	if len(lines) > 0 {
 		fmt.Fprintln(out, "reports to the coordinators (set report: false to stop sending live "+
-			"metrics; training rounds are not affected):")
+			"metrics and alert codes; training rounds are not affected):")
 	}
 	for _, line := range lines {
 		if parts := strings.Split(line, "; "); !c.All && len(parts) > shown {

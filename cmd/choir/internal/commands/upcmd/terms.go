@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/records"
@@ -165,6 +166,7 @@ type jobStatement struct {
 
 	PredictionLog []string `json:"prediction_log,omitempty"`
 	Imports       []string `json:"imports,omitempty"`
+	AlertCodes    []string `json:"alert_codes,omitempty"` // what a masked node reports
 }
 
 // statement derives what the owner reads from what the node applies, so the two cannot differ.
@@ -181,6 +183,9 @@ func (inv invitation) statement() (statement, error) {
 		if j.Terms != nil {
 			s.Purpose, s.MinimumCohort = j.Terms.Purpose, j.Terms.MinimumCohort
 			s.Protection = job.DescribeProtection(j.Terms.Privacy)
+		}
+		if own := j.ownPolicy(); own.Updates != "" && own.Protect == "" {
+			s.AlertCodes = alertcode.All()
 		}
 		for _, c := range schemas.WithHistoryColumns(table).Columns {
 			uses := func(d derivation) bool { return slices.Contains(d.From, c.Name) }
@@ -228,6 +233,10 @@ func (s statement) String() string {
 			line("releases", text)
 		}
 		line("protection", j.Protection)
+		if len(j.AlertCodes) > 0 {
+			line("alert codes", strings.Join(j.AlertCodes, ", ")+" (open alerts are reported with "+
+				"their table or model, and nothing else; report: false stops them)")
+		}
 		if j.MinimumCohort > 0 {
 			line("minimum cohort", format.Count(j.MinimumCohort, "node"))
 		}

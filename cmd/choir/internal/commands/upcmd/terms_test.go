@@ -202,3 +202,20 @@ func TestStoredInvitationsKeepTheirSeparateKeys(t *testing.T) {
 		t.Errorf("the node applies %s, %v", j.Schema, err)
 	}
 }
+
+func TestTheTermsOfAMaskedJobListTheAlertCodes(t *testing.T) {
+	const codes = "import, labels, history, late_input, drift, quality, baseline, worse"
+	for _, c := range []struct {
+		privacy mechanism.Privacy
+		listed  bool
+	}{{mechanism.Privacy{Updates: "masked"}, true}, {mechanism.Privacy{}, false},
+		{mechanism.Privacy{Updates: "masked", Protect: "example", Epsilon: 2, Delta: 1e-6}, false}} {
+		inv := invitationFor(c.privacy)
+		inv.Schema = []byte(`{"name": "orders", "unit": "order", "label": "y", "columns": [
+			{"name": "x", "kind": "boolean"}, {"name": "y", "kind": "boolean", "required": true}]}`)
+		s, err := inv.statement()
+		if err != nil || strings.Contains(s.String(), codes) != c.listed {
+			t.Errorf("%+v: %v\n%s", c.privacy, err, s)
+		}
+	}
+}
