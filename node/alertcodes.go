@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"choir.example/internal/alerts"
-	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/protocol/alertcode"
 	"choir.example/node/internal/acceptance"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -62,7 +62,7 @@ func (n *Node) alertCodes(c *choirv1.Condition, p *reportPermission) []*choirv1.
 			codes = append(codes, code)
 		}
 	}
-	return alertcode.Limit(codes)
+	return livequality.LimitCodes(codes)
 }
 
 // needsCode reports whether the figures in c cannot show the alert behind a model's code.

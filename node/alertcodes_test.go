@@ -65,12 +65,14 @@ func TestAMaskedNodeSendsCodesAndNothingElse(t *testing.T) {
 		before := pollAfter(t, n)
 		rejectImport(t, n.Store())
 		after := n.pollRequest(nil)
-		want := &choirv1.Condition{Withheld: "its rows are protected", DiskLow: before.Condition.DiskLow,
-			Codes: []*choirv1.AlertCode{{Code: "import", Subject: "toy"}}}
+		want := &choirv1.Condition{Withheld: "its rows are protected",
+			DiskLow: before.Condition.DiskLow,
+			Codes:   []*choirv1.AlertCode{{Code: "import", Subject: "toy"}}}
 		if !proto.Equal(after.Condition, want) {
 			t.Errorf("the condition is %v", after.Condition)
 		}
-		if told := strings.Join(n.disclosures(nil), "\n"); !strings.Contains(told, "code import for toy") {
+		if told := strings.Join(n.disclosures(nil), "\n"); !strings.Contains(told,
+			"code import for toy") {
 			t.Errorf("the owner reads %s", told)
 		}
 		after.Condition.Codes = nil
@@ -96,13 +98,17 @@ func TestWhoSendsCodes(t *testing.T) {
 		why    string // empty if the node sends codes
 	}{
 		"an officer requires masks": {func(*Config) {}, allowed, ""},
-		"an officer caps epsilon":   {func(*Config) {}, &choirv1.MaskRules{}, "coordinators allow none"},
-		"an older protocol":         {func(*Config) {}, nil, "coordinators allow none"},
-		"report: false":             {func(c *Config) { c.Report = new(false) }, allowed, "report: false"},
-		"a privacy policy":          {func(c *Config) { c.Policy.Epsilon = 3 }, allowed, "privacy budget"},
-		"a private round":           {func(*Config) {}, allowed, "privacy budget"},
+		"an officer caps epsilon": {func(*Config) {}, &choirv1.MaskRules{},
+			"coordinators allow none"},
+		"an older protocol": {func(*Config) {}, nil, "coordinators allow none"},
+		"report: false": {func(c *Config) { c.Report = new(false) }, allowed,
+			"report: false"},
+		"a privacy policy": {func(c *Config) { c.Policy.Epsilon = 3 }, allowed,
+			"privacy budget"},
+		"a private round": {func(*Config) {}, allowed, "privacy budget"},
 		// The fixture's nodes do not enrol, so they look like those of version 6.
-		"an old policy": {func(c *Config) { c.Policy.Updates = "masked" }, allowed, "add alert_codes: true"},
+		"an old policy": {func(c *Config) { c.Policy.Updates = "masked" }, allowed,
+			"add alert_codes: true"},
 		"old records": {func(c *Config) { _ = os.Mkdir(filepath.Join(c.Dir, masking.Dir), 0o700) },
 			allowed, "add alert_codes: true"},
 		"an owner who agrees": {func(c *Config) {
@@ -116,7 +122,8 @@ func TestWhoSendsCodes(t *testing.T) {
 			}
 			maskTable(t, n, n.Store())
 			rejectImport(t, n.Store())
-			n.handlePollReply(t.Context(), n.pollRequest(nil), &choirv1.PollReply{MaskRules: c.rules})
+			n.handlePollReply(t.Context(), n.pollRequest(nil),
+				&choirv1.PollReply{MaskRules: c.rules})
 			if c.why == "" {
 				wantCodes(t, name, n.condition(), "import toy")
 				return
@@ -166,7 +173,8 @@ func TestMasksSilenceOnlyTheirOwnTable(t *testing.T) {
 		req := pollAfter(t, n)
 		c := req.Condition
 		wantCodes(t, "with two rejections", c, "import "+payments.Schema().Name)
-		if c.Withheld != "" || len(c.Tables) != 1 || !c.Tables[0].StillRefused || c.DiskFreePercent > 0 ||
+		if c.Withheld != "" || len(c.Tables) != 1 || !c.Tables[0].StillRefused ||
+			c.DiskFreePercent > 0 ||
 			len(c.Models) != 1 || len(c.Models[0].Rows) != 1 || len(c.MaskedTables) != 1 ||
 			req.Report.Models[0].VerifiedOnly || !n.mayReportRelease("toy", 1) {
 			t.Errorf("the poll is %v", req)
@@ -181,7 +189,8 @@ func TestMasksSilenceOnlyTheirOwnTable(t *testing.T) {
 
 		maskTable(t, n, toy)
 		req = pollAfter(t, n)
-		if c := req.Condition; len(c.Tables)+len(c.Models) > 0 || !req.Report.Models[0].VerifiedOnly {
+		if c := req.Condition; len(c.Tables)+len(c.Models) > 0 ||
+			!req.Report.Models[0].VerifiedOnly {
 			t.Errorf("with both tables masked, the poll is %v", req)
 		}
 	})

@@ -32,9 +32,9 @@ func wantAlert(t *testing.T, n *Node, want string) {
 	}
 }
 
-func TestOnlyTheOwnerOfAMaskedNodeSeesARejectedImport(t *testing.T) {
+func TestWithoutCodesOnlyTheOwnerSeesARejectedImport(t *testing.T) {
 	withLiveFigure(t, func(*Config) {}, func(t *testing.T, n *Node) {
-		_ = n.sessions.Admit(&choirv1.RoundKey{Job: "masked"}, false)
+		maskTable(t, n, n.Store())
 		n.metrics.observe(n)
 		n.handlePollReply(t.Context(), n.pollRequest(nil), &choirv1.PollReply{Figures: true})
 		before := n.pollRequest(nil)

@@ -70,7 +70,8 @@ func (n *Node) mayReportDataMetrics() bool {
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
 	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
-		p.releases[model] == version && !slices.Contains(p.protected, model) && !n.silencesModel(model)
+		p.releases[model] == version && !slices.Contains(p.protected, model) &&
+		!n.silencesModel(model)
 }
 
 // modelReports returns the list of releases that the node reports in a poll. A node may keep

@@ -155,8 +155,7 @@ func TestCanaryCountsNeedPermission(t *testing.T) {
 		"report: false":      {allowed, func(n *Node) { n.cfg.Report = new(false) }, 0},
 		"policy":             {allowed, func(n *Node) { n.trainer.Policy.Updates = "masked" }, 0},
 		"private round":      {allowed, func(n *Node) { afterPrivateJob(n.trainer) }, 0},
-		"masked round": {allowed,
-			func(n *Node) { _ = n.sessions.Admit(&choirv1.RoundKey{Job: "old"}, false) }, 0},
+		"masked round":       {allowed, func(n *Node) { maskTable(t, n, n.Store()) }, 0},
 		"release that no poll named": {allowed, func(n *Node) {
 			m, _ := n.server.Model("toy")
 			n.server.Swap(m, 2, [32]byte{})

@@ -66,8 +66,8 @@ type Config struct {
 	// private jobs are not personalised, and neither is any job if the node's policy requires
 	// differential privacy.
 	Personalise *bool
-	// Report controls whether the node sends live metrics, drift, import times, canary counts, alert
-	// codes and value proposals to the coordinators. nil means true.
+	// Report controls whether the node sends live metrics, drift, import times, canary counts,
+	// alert codes and value proposals to the coordinators. nil means true.
 	Report *bool
 	// AlertCodes is the owner's agreement to alert codes. Only a node that was masked, or required
 	// masks, before version 7 needs it.

@@ -34,8 +34,8 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 				roundDisclosure(sent)})
 	}
 	if len(c.MaskedTables) > 0 {
-		lines = append(lines, "no live metrics, drift, import times or canary counts of the masked "+
-			"tables: "+strings.Join(c.MaskedTables, ", "), "whether its disk is nearly full")
+		lines = append(lines, "no live metrics, drift, import times or canary counts of the "+
+			"masked tables: "+strings.Join(c.MaskedTables, ", "), "whether its disk is nearly full")
 	} else {
 		lines = append(lines, fmt.Sprintf("its free disk space: about %d %%", c.DiskFreePercent))
 	}

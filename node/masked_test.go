@@ -669,7 +669,7 @@ func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 	good, bad := fedtest.GoodAndBadModel(t)
 	for name, mask := range map[string]func(*Node){
 		"policy": func(n *Node) { n.trainer.Policy.Updates = "masked" },
-		"job":    func(n *Node) { _ = n.sessions.Admit(&choirv1.RoundKey{Job: "old"}, false) },
+		"job":    func(n *Node) { _ = n.trainer.Silence.Begin(n.trainer.RowsOf(good.Schema, "")) },
 	} {
 		var polls []*choirv1.PollRequest
 		for _, rows := range []int{0, 200} {

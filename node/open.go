@@ -171,7 +171,8 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 	if err != nil {
 		return err
 	}
-	w.Silence, err = silence.Open(n.cfg.Dir, n.box, w.Policy.Masks().On, n.env.durable && !n.cfg.Device)
+	w.Silence, err = silence.Open(n.cfg.Dir, n.box, w.Policy.Masks().On,
+		n.env.durable && !n.cfg.Device)
 	return err
 }
 

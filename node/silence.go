@@ -77,8 +77,8 @@ func (n *Node) withholdSilencedReleases() {
 	}
 }
 
-// endSilence is called after the node has sent an update. A plain one ends the silence of its table,
-// unless a masked job still uses that.
+// endSilence is called after the node has sent an update. A plain one ends the silence of its
+// table, unless a masked job still uses that.
 func (n *Node) endSilence(job *training.Spec) {
 	p := n.permission.Load()
 	if job.Declared.Guarded() || p == nil || p.masks == nil || !n.trainer.Silence.Any() ||
@@ -105,7 +105,8 @@ func (n *Node) reportableTables() (open []*choirv1.TableCondition, masked []stri
 			open = append(open, tableSince(tableCondition(table), ended))
 		}
 	}
-	return open[:min(len(open), livequality.MaxTables)], masked[:min(len(masked), livequality.MaxTables)]
+	const limit = livequality.MaxTables
+	return open[:min(len(open), limit)], masked[:min(len(masked), limit)]
 }
 
 // tableSince removes what a table's condition says about the time up to `ended`, which may be zero.

@@ -1,8 +1,9 @@
 package alerts
 
 import (
-	"choir.example/internal/alerts/alertcode"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/protocol/alertcode"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -18,7 +19,7 @@ func Codes(all []Alert) (codes []*choirv1.AlertCode) {
 		}
 		codes = append(codes, c)
 	}
-	return alertcode.Limit(codes)
+	return livequality.LimitCodes(codes)
 }
 
 // OfCode returns the alert that a code stands for, without a fix.

@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"choir.example/internal/alerts"
-	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/alertcode"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// allowsCodes reports whether masked nodes may report their alerts as codes. Under a cap on epsilon,
-// every node has a privacy budget.
+// allowsCodes reports whether masked nodes may report their alerts as codes. Under a cap on
+// epsilon, every node has a privacy budget.
 func allowsCodes(s *state.State) bool { return s.Policy.Epsilon == "" }
 
 // MaskRules returns what a poll reply tells a node about its masked tables. It returns nil until
@@ -45,7 +45,8 @@ func (a *assessor) checkCodes() {
 			continue
 		}
 		for _, c := range n.Condition.GetCodes() {
-			if v := a.views[c.Subject]; alertcode.IsAboutTable(c.Code) || v != nil && v.Release > 0 {
+			v := a.views[c.Subject]
+			if alertcode.IsAboutTable(c.Code) || v != nil && v.Release > 0 {
 				key := reportedCode{c.Code, c.Subject}
 				nodes[key] = append(nodes[key], n.Name)
 			}
@@ -80,7 +81,7 @@ func (a *assessor) addCode(x alerts.Alert, nodes []string) {
 	c := &choirv1.Concern{Kind: x.Code, Critical: x.Critical, Model: x.Model,
 		Text: overview.Nodes(nodes) + ": " + x.Text}
 	fix := codeFix(nodes)
-	if v := a.views[x.Model]; x.Model != "" {
+	if v := a.views[x.Model]; v != nil {
 		c.Job = v.Job
 		// Without figures, a drop counts as the fleet's if most nodes report it.
 		c.Critical = c.Critical || x.Code == overview.Quality && 2*len(nodes) > int(v.Due)

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/alertcode"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -92,7 +92,8 @@ func TestMaskRules(t *testing.T) {
 		t.Errorf("in protocol 6: %v", r)
 	}
 	w.State.Protocol = protocol.Current
-	if r := MaskRules(w.State); !r.AlertCodes || !slices.Equal(r.Tables, []string{"orders", "sales"}) {
+	if r := MaskRules(w.State); !r.AlertCodes || !slices.Equal(r.Tables, []string{"orders",
+		"sales"}) {
 		t.Error(r)
 	}
 	w.State.Policy.Epsilon = "3"

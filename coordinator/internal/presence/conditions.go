@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/protocol/alertcode"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -47,7 +47,7 @@ type Condition struct {
 func conditionOf(encoded []byte) Condition {
 	sum := sha256.Sum256(encoded)
 	c := Condition{digest: binary.BigEndian.Uint64(sum[:]) | 1, encoded: encoded}
-	c.importAlerts = alertcode.Subjects(c.Decode(), alertcode.Import)
+	c.importAlerts = livequality.CodeSubjects(c.Decode(), alertcode.Import)
 	return c
 }
 

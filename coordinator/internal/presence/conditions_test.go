@@ -211,7 +211,8 @@ func TestASurveyHasTheNewestImportCodes(t *testing.T) {
 		at   *Tracker
 		req  *choirv1.PollRequest
 		want string
-	}{{ts.c2, rejected, "[orders]"}, {ts.c1, telling("masked"), "[]"}, {ts.c2, rejected, "[orders]"}} {
+	}{{ts.c2, rejected, "[orders]"}, {ts.c1, telling("masked"), "[]"}, {ts.c2, rejected,
+		"[orders]"}} {
 		ts.poll(t.Context(), step.at, "a", step.req)
 		got := ts.c1.Survey(t.Context(), ts.state, "job", 0)["a"].ImportAlerts
 		if fmt.Sprint(got) != step.want {

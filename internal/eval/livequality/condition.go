@@ -6,7 +6,6 @@ import (
 	"time"
 	"unicode"
 
-	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/present/advice"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -47,11 +46,11 @@ func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)
 func Sanitize(c *choirv1.Condition) *choirv1.Condition {
 	out := &choirv1.Condition{Withheld: printable(c.GetWithheld()), DiskLow: c.GetDiskLow(),
 		RestsUntilMs: max(c.GetRestsUntilMs(), 0)}
-	for _, code := range truncate(c.GetCodes(), alertcode.Max) {
+	for _, code := range truncate(c.GetCodes(), MaxCodes) {
 		out.Codes = append(out.Codes,
 			&choirv1.AlertCode{Code: code.GetCode(), Subject: printable(code.GetSubject())})
 	}
-	out.Codes = alertcode.Limit(out.Codes)
+	out.Codes = LimitCodes(out.Codes)
 	if c == nil || out.Withheld != "" {
 		return out
 	}

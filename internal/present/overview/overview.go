@@ -43,8 +43,8 @@ const (
 // Kinds returns the kinds of alerts that coordinators raise, most severe first.
 func Kinds() []string {
 	return []string{Coordinator, Fork, LateInput, History, Labels, Quality, Baseline, Drift, Schema,
-		Job, Stalled, Excluded, Overdue, Damage, Restore, Silent, Import, Disk, Blocked, Certificate,
-		Approval, Canary}
+		Job, Stalled, Excluded, Overdue, Damage, Restore, Silent, Import, Disk, Blocked,
+		Certificate, Approval, Canary}
 }
 
 // Compare orders alerts with the most severe first: critical alerts before warnings, then by kind,

@@ -301,7 +301,8 @@ func TestOnlyTheBackgroundReadsALargeTable(t *testing.T) {
 		storetest.Import(t, table, store.Train, head+"\n"+strings.Repeat(lines, 700))
 		_, others := baskets(1400, 1)
 		open := func() *Watch {
-			return Open(dir, fedtest.Box(t, dir), tables, func(*schemas.Schema) bool { return false },
+			return Open(dir, fedtest.Box(t, dir), tables,
+				func(*schemas.Schema) bool { return false },
 				slog.New(slog.DiscardHandler))
 		}
 		w := open()

@@ -25,7 +25,8 @@ func (f *Follower) fetchBases(ctx context.Context) (wait time.Duration) {
 	wait = math.MaxInt64
 	for _, used := range f.Server.InUse() {
 		m, version := f.Server.Model(used.Name)
-		if m == nil || f.Evaluator.Basis(used.Name).Release == version || f.Trainer.HasProtectedRows() {
+		if m == nil || f.Evaluator.Basis(used.Name).Release == version ||
+			f.Trainer.HasProtectedRows() {
 			continue
 		}
 		if left := basisRetryInterval - time.Since(f.basisFailedAt[used.Name]); left > 0 {

@@ -87,7 +87,8 @@ func (f *Follower) FinishRecalls() {
 		if err := f.destroyCopies(o); err != nil {
 			f.Log.Error("cannot destroy a recalled release", "model", o.Model, "error", err)
 		}
-		if r := f.Evaluator.Refused(o.Model); r != nil && f.Server != nil && f.Trainer.HasProtectedRows() {
+		if r := f.Evaluator.Refused(o.Model); r != nil && f.Server != nil &&
+			f.Trainer.HasProtectedRows() {
 			f.Server.Skip(o.Model, r.Release)
 		}
 	}

@@ -82,7 +82,8 @@ func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelRepo
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(offered)) {
-		hidden := verifiedOnly || f.Trainer.ProtectsAllRows() || f.Silenced != nil && f.Silenced(name)
+		hidden := verifiedOnly || f.Trainer.ProtectsAllRows() ||
+			f.Silenced != nil && f.Silenced(name)
 		reports = append(reports, f.modelReport(name, offered[name], verified[name], hidden))
 	}
 	return reports

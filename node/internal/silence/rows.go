@@ -35,7 +35,8 @@ func OfTable(reads, table *schemas.Schema) Rows {
 		}
 		// Tables from one export may use different columns of it, and ignore the others.
 		export := slices.Concat(inputs, s.Ignore, []string{s.Label})
-		rows = rows.merge(Rows{Name: reads.Name, Columns: [][]string{normal(inputs), normal(export)}})
+		lists := [][]string{normal(inputs), normal(export)}
+		rows = rows.merge(Rows{Name: reads.Name, Columns: lists})
 	}
 	return rows
 }

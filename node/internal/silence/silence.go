@@ -80,7 +80,7 @@ func Open(dir string, box *seal.Box, requiresMasks, durable bool) (*Record, erro
 	var stored *saved
 	switch err := r.file.ReadJSON(&stored); {
 	case errors.Is(err, sealedfile.ErrLost):
-		sealedfile.RecordRepair(dir, File, "created again; earlier masked rounds silence all tables")
+		sealedfile.RecordRepair(dir, File, "created again; past masked rounds silence all tables")
 	case err != nil:
 		return nil, fmt.Errorf("open the record of masked tables: %w", err)
 	case stored != nil:

@@ -108,12 +108,14 @@ func TestOlderNodesKeepTheirPromise(t *testing.T) {
 		records, policy         bool
 		promised, silencesTable bool
 	}{
-		"a new masked node":      {file: "intact", records: true, policy: true},
-		"an old plain node":      {file: "none"},
-		"an old policy":          {file: "none", policy: true, promised: true},
-		"old records":            {file: "none", records: true, promised: true, silencesTable: true},
-		"a move from version 6":  {file: "unknown", policy: true, promised: true},
-		"a record that was lost": {file: "damaged", records: true, promised: true, silencesTable: true},
+		"a new masked node": {file: "intact", records: true, policy: true},
+		"an old plain node": {file: "none"},
+		"an old policy":     {file: "none", policy: true, promised: true},
+		"old records": {file: "none", records: true, promised: true,
+			silencesTable: true},
+		"a move from version 6": {file: "unknown", policy: true, promised: true},
+		"a record that was lost": {file: "damaged", records: true, promised: true,
+			silencesTable: true},
 	} {
 		b := newBench(t)
 		for _, path := range []string{File, filepath.Join(sealedfile.SpareDir, File)} {

@@ -26,7 +26,8 @@ func TestRoundsLetANodeFindItsOddLabel(t *testing.T) {
 	dir := t.TempDir()
 	b := newTestTrainer(t, "harbour", 1, 0)
 	b.Tables = storetest.Tables(t, dir)
-	b.Columns = columncheck.Open(dir, fedtest.Box(t, dir), b.Tables, func(*schemas.Schema) bool { return false },
+	b.Columns = columncheck.Open(dir, fedtest.Box(t, dir), b.Tables,
+		func(*schemas.Schema) bool { return false },
 		slog.New(slog.DiscardHandler))
 	storetest.Import(t, fedtest.Must(b.Tables.SetSchema("", schema)), store.Train,
 		"items,total\n"+strings.Repeat("1,800\n5,4000\n9,7200\n", 20))

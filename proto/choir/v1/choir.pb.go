@@ -20421,7 +20421,7 @@ func (x *Condition) GetMaskedTables() []string {
 // AlertCode is an open alert of a masked node, without any column, value, figure or time.
 type AlertCode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`       // from the closed list in internal/alerts/alertcode
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`       // from the closed list in internal/protocol/alertcode
 	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"` // the name of a table or of a model, depending on the code
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/present/format"
+	"choir.example/internal/protocol/alertcode"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 )
@@ -93,13 +93,13 @@ func newOutsideRounds() OutsideRounds {
 		SwitchedOff: []string{
 			"If an officer caps epsilon or requires secure aggregation, a node stops sending all of the " +
 				"above as soon as it receives that policy. Nodes before version 5 still send canary counts.",
-			"A node permanently stops sending all of the above from its first differentially private " +
-				"round. A masked round stops them for its table and that table's copies, until no masked " +
-				"job uses the table and the node sends a plain update on it.",
+			"A node permanently stops sending all of the above from its first differentially " +
+				"private round. A masked round stops them for its table and that table's copies, " +
+				"until no masked job uses the table and the node sends a plain update on it.",
 			"A masked node instead reports its open alerts as codes, with the table or model: " +
 				strings.Join(alertcode.All(), ", ") + ". A privacy budget, a cap on epsilon or " +
-				"report: false stops them. A node that was masked before version 7 sends them only if " +
-				"its owner agrees.",
+				"report: false stops them. A node that was masked before version 7 sends them " +
+				"only if its owner agrees.",
 			"A node owner can disable all of the above with report: false, or with a node policy that " +
 				"requires secure aggregation or differential privacy. The audit log does not show these " +
 				"settings.",

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/alerts/alertcode"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/records"
@@ -15,6 +14,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
+	"choir.example/internal/protocol/alertcode"
 	"choir.example/node"
 )
 

@@ -209,7 +209,8 @@ func TestTheTermsOfAMaskedJobListTheAlertCodes(t *testing.T) {
 		privacy mechanism.Privacy
 		listed  bool
 	}{{mechanism.Privacy{Updates: "masked"}, true}, {mechanism.Privacy{}, false},
-		{mechanism.Privacy{Updates: "masked", Protect: "example", Epsilon: 2, Delta: 1e-6}, false}} {
+		{mechanism.Privacy{Updates: "masked", Protect: "example", Epsilon: 2, Delta: 1e-6},
+			false}} {
 		inv := invitationFor(c.privacy)
 		inv.Schema = []byte(`{"name": "orders", "unit": "order", "label": "y", "columns": [
 			{"name": "x", "kind": "boolean"}, {"name": "y", "kind": "boolean", "required": true}]}`)
