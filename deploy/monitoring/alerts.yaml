@@ -150,10 +150,10 @@ groups:
   - name: choir-fleet
     rules:
       - alert: ChoirImportsFail
-        expr: max by (severity) (choir_coordinator_concerns{kind="import"}) > 0
+        expr: max by (severity) (choir_coordinator_concerns{kind=~"import|labels"}) > 0
         for: 1h
         annotations:
-          summary: Nodes have stopped importing data or rejected their last file
+          summary: Nodes have stopped importing data or labels, or rejected their last file
           description: Run choir status to see the nodes, their tables and the type of error.
 
       - alert: ChoirNodesExcluded

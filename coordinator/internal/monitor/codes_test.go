@@ -15,8 +15,9 @@ import (
 // sendCode makes nodes report a code, as a coordinator receives it.
 func sendCode(code, subject string, nodes []Node) {
 	for i := range nodes {
-		nodes[i].Condition = livequality.Sanitize(&choirv1.Condition{Withheld: "its rows are protected",
-			Codes: []*choirv1.AlertCode{{Code: code, Subject: subject}}})
+		nodes[i].Condition = livequality.Sanitize(&choirv1.Condition{
+			Withheld: "its rows are protected",
+			Codes:    []*choirv1.AlertCode{{Code: code, Subject: subject}}})
 	}
 }
 
@@ -81,12 +82,14 @@ func TestAMaskedTableHidesNoOtherTable(t *testing.T) {
 func TestMaskRules(t *testing.T) {
 	w := newWorld()
 	w.job.Table = "plain"
-	for name, phase := range map[string]string{"orders": state.JobPaused, "old": state.JobFinished} {
+	phases := map[string]string{"orders": state.JobPaused, "old": state.JobFinished}
+	for name, phase := range phases {
 		j := w.submit(name, day, &choirv1.JobSpec{Algorithm: []byte(masked)})
 		j.Table = name
 		j.State = phase
 	}
-	w.State.Tables = map[string]state.TableReports{"orders": {Copies: map[string][][]string{"sales": nil}}}
+	w.State.Tables = map[string]state.TableReports{
+		"orders": {Copies: map[string][][]string{"sales": nil}}}
 	w.State.Protocol = uint32(protocol.V6)
 	if r := MaskRules(w.State); r != nil {
 		t.Errorf("in protocol 6: %v", r)

@@ -444,7 +444,7 @@ func TestAlerts(t *testing.T) {
 		"warning labels: node n0: rows of orders do not get their final labels": func(w *world) {
 			sendCode("labels", "orders", w.Nodes[:1])
 		},
-		"critical quality: 4 nodes *of buy has fallen → run choir node status on 4": func(w *world) {
+		"critical quality: 4 nodes *of buy has fallen → run choir node status": func(w *world) {
 			sendCode("quality", "buy", w.Nodes[:4])
 		},
 		"warning disk: node n0": func(w *world) {

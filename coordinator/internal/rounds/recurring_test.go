@@ -41,7 +41,7 @@ func TestAMaskedJobNeedsATermForWindowsAndTrials(t *testing.T) {
 			l.must(err)
 			j.Spec, j.Renews = masked, renews
 			_, tries := l.trialOf(s, j, 2)
-			plan := l.scheduledPlan(s, j, 2)
+			plan := l.scheduledPlan(t.Context(), s, j, 2)
 			notes := advice.Join(WhyUnplanned(s, j), "\n").String()
 			if tries != renews || (plan != review.Plan{}) != renews ||
 				strings.Contains(notes, "--renew-statistics") == renews {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -36,7 +37,8 @@ func withProposals(t *testing.T, schema string, test func(*proposing)) {
 		tables := storetest.Tables(t, dir)
 		p := &proposing{t: t, table: fedtest.Must(tables.SetSchema("", parsed)),
 			job: Job{Name: "j", Schema: parsed.WithoutKeys()}}
-		p.Watch = Open(dir, fedtest.Box(t, dir), tables, p.protected.Load, slog.New(slog.DiscardHandler))
+		p.Watch = Open(dir, fedtest.Box(t, dir), tables,
+			func(*schemas.Schema) bool { return p.protected.Load() }, slog.New(slog.DiscardHandler))
 		p.Follow(t.Context(), p.job, nil)
 		p.AllowProposals([]*choirv1.ShareableColumns{{Job: "j", Columns: []string{"brand"}}})
 		go p.Run(t.Context(), func() bool { return false })

@@ -212,8 +212,8 @@ func TestTheTermsOfAMaskedJobListTheAlertCodes(t *testing.T) {
 		{mechanism.Privacy{Updates: "masked", Protect: "example", Epsilon: 2, Delta: 1e-6},
 			false}} {
 		inv := invitationFor(c.privacy)
-		inv.Schema = []byte(`{"name": "orders", "unit": "order", "label": "y", "columns": [
-			{"name": "x", "kind": "boolean"}, {"name": "y", "kind": "boolean", "required": true}]}`)
+		inv.Schema = `{"name": "orders", "unit": "order", "label": "y", "columns": [
+			{"name": "x", "kind": "boolean"}, {"name": "y", "kind": "boolean", "required": true}]}`
 		s, err := inv.statement()
 		if err != nil || strings.Contains(s.String(), codes) != c.listed {
 			t.Errorf("%+v: %v\n%s", c.privacy, err, s)
