@@ -148,8 +148,8 @@ func TestFleetMetricsAreBounded(t *testing.T) {
 			sums[family.GetName()] += m.Gauge.GetValue()
 		}
 	}
-	if series != 65+18 {
-		t.Errorf("%d series, want 65, and 18 for a model without figures", series)
+	if series != 67+18 {
+		t.Errorf("%d series, want 67, and 18 for a model without figures", series)
 	}
 	for name, want := range map[string]float64{"nodes_blocked": 2500, "nodes_expiring": 48,
 		"nodes_silent": 4999 - 60 + 4999 - 1440, "nodes_by_version": 5000, "nodes_by_release": 5000,
