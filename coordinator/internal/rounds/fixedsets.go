@@ -64,6 +64,7 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 			k.leftOut = append(k.leftOut, secagg.LeftOut{Name: name, Reason: "it has no validation rows"})
 		}
 	}
+	m.setup.dropOmittedSets(&k)
 	m.reports.edit(m.job, func(r *stepReport) {
 		r.validates = map[string]bool{}
 		for _, n := range nodes {
