@@ -44,6 +44,7 @@ func (c *Coordinator) describeNodes(
 	now := c.deps.Now()
 	models = slices.DeleteFunc(slices.Clone(models), func(m string) bool { return !servable(s, m) })
 	spending := s.Ledger.Spending(names, protect.TotalsDelta(s.Policy.Delta))
+	local := s.LocalNodes()
 	for i, name := range names {
 		n := s.Nodes[name]
 		seen, heard := fleet[name]
@@ -51,6 +52,7 @@ func (c *Coordinator) describeNodes(
 			Spent: n.Spent, Token: n.Token, Report: seen.Report, CertificateExpiresMs: seen.Expires}
 		addSpending(one, spending[i])
 		one.Withdrawn = n.Withdrawn > 0
+		one.Local = local[name]
 		if heard {
 			one.LastContactMs = now.Add(-seen.Ago).UnixMilli()
 		}

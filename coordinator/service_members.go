@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -110,11 +111,16 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 		// The Raft log states a number of uses only for a reusable token.
 		uses = 0
 	}
+	var local []string
+	if protocol.LocalNodes.In(s.Speaks()) {
+		local = slices.DeleteFunc(slices.Clone(req.LocalNodes),
+			func(name string) bool { return slices.Contains(s.Local, name) })
+	}
 	err = c.proposer.Commit(ctx,
 		&choirv1.Command{Body: &choirv1.Command_CreateToken{CreateToken: &choirv1.CreateToken{
 			Id: token.ID, SecretHash: hash[:], ExpiresMs: token.Expires.UnixMilli(),
 			Role:   string(role),
-			Labels: req.Labels, Uses: uses,
+			Labels: req.Labels, Uses: uses, LocalNodes: local,
 		}}}, func(s *state.State) bool {
 			stored, _ := s.Token(token.ID)
 			return stored.SecretHash == hash

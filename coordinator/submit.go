@@ -78,10 +78,9 @@ func (c *Coordinator) submit(
 	if err := c.completeSubmission(ctx, "submit job", cmd, req.Spec); err != nil {
 		return nil, err
 	}
-	if s := c.replica.State(); s.Jobs[req.Spec.Name] == nil && !req.Unmask {
-		if err := rounds.CheckUnmasking(s, s.TableFor(cmd), req.Spec, nil); err != nil {
-			return nil, unmaskingError("submit job", err)
-		}
+	before := c.replica.State()
+	if err := checkMasks(before, req, cmd); err != nil {
+		return nil, err
 	}
 	if err := c.requireOfficer(ctx); err != nil {
 		return nil, rpcError("submit job", err)
@@ -102,17 +101,13 @@ func (c *Coordinator) submit(
 	s := c.replica.State()
 	j := s.Jobs[req.Spec.Name]
 	var offers []byte
-	warnings := advice.Offer(&offers, rounds.PrivacyWarnings(s, j)...)
+	paused := c.pauseUnconfirmed(ctx, rounds.UnconfirmedJobs(before, s, j))
+	warnings := advice.Offer(&offers, append(rounds.PrivacyWarnings(s, j), paused...)...)
 	if gate != "" {
 		warnings = append(warnings, gate)
 	}
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name,
 		Warnings: append(warnings, rounds.FleetWarnings(s, j)...), Offers: offers}, nil
-}
-
-// unmaskingError converts an error of rounds.CheckUnmasking to a gRPC error.
-func unmaskingError(doing string, err error) error {
-	return rpc.WithReason(status.Errorf(codes.FailedPrecondition, "%s: %v", doing, err), rpc.Unmasks)
 }
 
 // checkJob validates a job, stores its public datasets and returns the memory that the job needs.

@@ -255,4 +255,6 @@ const (
 	ReleaseGate Feature = V7
 	// Differences lets a masked network stop early and release without complete fixed sets.
 	Differences Feature = V7
+	// LocalNodes records the nodes in a coordinator's own directory, which hide no other node.
+	LocalNodes Feature = V7
 )

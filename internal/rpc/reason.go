@@ -27,6 +27,8 @@ const (
 	CanaryNoData = "CANARY_NO_DATA"
 	// Unmasks means that a job would expose nodes in masked sums, and the request did not confirm it.
 	Unmasks = "UNMASKS"
+	// CannotMask means that a job that is masked by default could not start, or would hide nothing.
+	CannotMask = "CANNOT_MASK"
 )
 
 // reasonDomain distinguishes choir's reasons from those of other software.

@@ -82,13 +82,20 @@ type candidate struct {
 	// (see Sets.Plain). A coordinator could subtract unmasked reports from a sum, so their senders
 	// do not help to conceal this node's values.
 	hidden bool
+	// `local` is true for a node in Sets.Local. `besideLocal` is true for a hidden node in a round
+	// with such nodes.
+	local, besideLocal bool
 }
 
 func byOrder(x, y *candidate) int { return bytes.Compare(x.order[:], y.order[:]) }
 
 // distrusts reports whether node c must treat node o as a possible colluder. That is so if c has a
-// list of trusted (pinned) peers, and o is not on it.
+// list of trusted (pinned) peers, and o is not on it, or if the coordinator holds o's rows and has
+// seen nothing of c's.
 func (c *candidate) distrusts(o *candidate) bool {
+	if c.besideLocal && o.local {
+		return true
+	}
 	if !c.pinned || c == o {
 		return false
 	}
@@ -107,6 +114,9 @@ func (c *candidate) exclusionReason(job Terms) string {
 	case t != job:
 		return fmt.Sprintf("the node's owner requires hide_among %d and colluders %d, and no group of "+
 			"at least %d nodes can include the node", t.HideAmong, t.Colluders, t.minGroupSize())
+	case c.besideLocal:
+		return fmt.Sprintf("nodes in the coordinator's own directory cannot hide the node's update; it "+
+			"needs a group with %d nodes from outside that directory", t.minGroupSize())
 	}
 	return fmt.Sprintf("too few nodes remain for a group of %d, and no other group can include "+
 		"the node",
@@ -253,7 +263,7 @@ func (d *draftGroup) missingPins() string {
 	for i, c := range d.members {
 		var unpinned []string
 		for _, m := range d.members {
-			if c.distrusts(m) {
+			if c.pinned && !m.local && c.distrusts(m) {
 				unpinned = append(unpinned, m.Name)
 			}
 		}

@@ -29,6 +29,10 @@ type Sets struct {
 	//   - The members that have not sent unmasked reports meet the privacy requirements on their
 	//     own.
 	Plain map[string]bool
+	// Local holds the nodes of Plain that run in the coordinator's own directory. The coordinator
+	// could also subtract their updates. Nodes outside Plain therefore count them as colluders, which
+	// raises a group's threshold, so that the rule also holds after drop-outs.
+	Local map[string]bool
 	// `Whole` is true if each group is a single fixed set. If it is false, a group can contain
 	// several fixed sets. Each node then sends two masked inputs: one for its group and one for its
 	// set (see Node.MaskInSet).
@@ -48,6 +52,13 @@ func (s Sets) Arrange(
 	free := a.admit(job, nodes)
 	for _, c := range free {
 		c.hidden = len(s.Plain) > 0 && !s.Plain[c.Name]
+		c.local = s.Local[c.Name]
+		c.besideLocal = c.hidden && len(s.Local) > 0
+		if c.besideLocal { // the local nodes come on top of the job's colluders
+			own := *c.Announcement
+			own.demand = t.join(own.demand)
+			c.Announcement = &own
+		}
 	}
 	for _, mates := range completeSets(byName(free), s.Former) {
 		for _, c := range mates {

@@ -50,7 +50,8 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 		k.roster, k.leftOut = secagg.Arrange(m.job, work, terms, nodes, m.fixedSets())
 		return k
 	}
-	sets := secagg.Sets{Whole: own.Whole, Barred: s.Successors(j), Plain: s.PlainReporters(j)}
+	sets := secagg.Sets{Whole: own.Whole, Barred: s.Successors(j), Plain: s.PlainReporters(j),
+		Local: s.LocalAmongOthers()}
 	if j != nil {
 		sets.Fixed, sets.Former = j.Fixed, j.Former
 	}

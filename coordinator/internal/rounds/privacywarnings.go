@@ -121,8 +121,12 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	if len(plain) == 0 || max(len(hidden), len(seen)) >= smallest {
 		return ""
 	}
-	return fmt.Sprintf("secure aggregation needs either %d nodes that have trained unmasked before "+
-		"or %[1]d nodes that have never trained unmasked; the job has only %d of the first kind and %d "+
-		"of the second",
-		smallest, len(seen), len(hidden))
+	local := s.OrAreLocal()
+	if local != "" {
+		local += ","
+	}
+	return fmt.Sprintf("secure aggregation needs either %d nodes that have trained unmasked before"+
+		"%s or %[1]d nodes that have never trained unmasked; the job has only %[3]d of the first kind "+
+		"and %d of the second",
+		smallest, local, len(seen), len(hidden))
 }

@@ -349,6 +349,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Backtest.average_precision":   protocol.Scorecards,
 	"choir.v1.Backtest.baseline_precision":  protocol.Scorecards,
 
+	"choir.v1.CreateToken.local_nodes": protocol.LocalNodes,
+
 	"choir.v1.JobSpec.differences":   protocol.Differences,
 	"choir.v1.RunPlan.new_weights":   protocol.Differences,
 	"choir.v1.CloseRound.estimates":  protocol.Differences,

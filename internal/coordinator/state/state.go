@@ -120,6 +120,8 @@ type State struct {
 	// without secure aggregation, and the fixed sets of nodes whose results are always summed
 	// together.
 	Tables map[string]TableReports `json:",omitempty"`
+	// Local lists the nodes in a coordinator's own directory, sorted by name. It never shrinks.
+	Local []string `json:",omitempty"`
 
 	// Devices holds the enrolled devices, which Nodes omits, and RevokedDevices those that were
 	// revoked or have left. DeviceTokens holds their tokens, which Tokens omits. These maps are too

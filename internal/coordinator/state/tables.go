@@ -47,14 +47,20 @@ func tableKey(s audit.Scope) string {
 }
 
 // PlainReporters returns the nodes that have sent unprotected values about the table of job j, in
-// any job. Unprotected means without secure aggregation or noise. A node's rows can move to a node
-// that replaces it, so the result also includes those nodes' predecessors and successors. j may be
-// nil.
+// any job, and those of LocalAmongOthers. Unprotected means without secure aggregation or noise. j
+// may be nil.
 func (s *State) PlainReporters(j *Job) map[string]bool {
 	if j == nil {
 		return nil
 	}
-	nodes := s.Tables[j.Table].Plain
+	found := s.withSuccessions(s.Tables[j.Table].Plain)
+	maps.Copy(found, s.LocalAmongOthers())
+	return found
+}
+
+// withSuccessions returns the given nodes with their predecessors and successors, which have the
+// same rows.
+func (s *State) withSuccessions(nodes []string) map[string]bool {
 	found := s.linkedBySuccession(nodes)
 	for _, node := range nodes {
 		found[node] = true
@@ -67,15 +73,21 @@ func (s *State) TableFor(c *choirv1.SubmitJob) string {
 	return s.sharedTableKey(scopeOf(c, jobspec.Declare(c.Spec)))
 }
 
-// MaskedReporters returns the sorted nodes that have reported on a table only within masked sums.
+// MaskedReporters returns the sorted nodes that have reported on a table only within masked sums,
+// or that a masked job may invite at any moment.
 func (s *State) MaskedReporters(key string) []string {
 	table := s.Tables[key]
 	nodes := slices.Concat(table.Sets...)
 	for _, name := range slices.Sorted(maps.Keys(table.Copies)) {
 		nodes = append(nodes, slices.Concat(table.Copies[name]...)...)
 	}
+	for _, j := range s.Jobs {
+		if key != "" && j.Table == key && !j.Ended() && j.Declared().NeedsSets() {
+			nodes = append(nodes, s.Eligible(j.MustSpec())...)
+		}
+	}
 	slices.Sort(nodes)
-	plain := s.PlainReporters(&Job{Table: key})
+	plain := s.withSuccessions(table.Plain)
 	return slices.DeleteFunc(slices.Compact(nodes), func(node string) bool { return plain[node] })
 }
 
@@ -170,7 +182,8 @@ func (s *State) WhySetsUnfit(j *Job) string {
 				"nodes, but another job on the same table has formed smaller ones", smallest)
 		case len(hidden) > 0 && len(hidden) < smallest:
 			return fmt.Sprintf("a fixed set would expose the data of %s, because the set's other members "+
-				"have sent unmasked reports on the same rows", strings.Join(hidden, ", "))
+				"have sent unmasked reports on the same rows%s", strings.Join(hidden, ", "),
+				s.OrAreLocal())
 		}
 	}
 	return ""

@@ -72,6 +72,9 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 			return err
 		}
 	}
+	if err := t.noteLocalNodes(c.LocalNodes); err != nil {
+		return err
+	}
 	t.putToken(c.Id, Token{SecretHash: hash, Expires: c.ExpiresMs, Role: c.Role, Labels: c.Labels,
 		Uses: c.Uses})
 	t.record(&audit.TokenCreated{ID: c.Id, Role: c.Role, ExpiresMS: c.ExpiresMs, Uses: c.Uses})

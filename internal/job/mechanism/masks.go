@@ -10,7 +10,7 @@ import (
 )
 
 // The three lines below give the possible values of Privacy.Updates, Privacy.Cipher and
-// Privacy.Noise, in that order. The first value on each line is the default.
+// Privacy.Noise, in that order. An empty string means the first value on each line.
 const (
 	Plain, Masked         = "plain", "masked"
 	AES, ChaCha20         = "aes", "chacha20"

@@ -52,7 +52,9 @@ type Privacy struct {
 	CountNoise float64 `json:"count_noise,omitempty" yaml:"-"`
 
 	// "masked" enables secure aggregation, so that coordinators see only sums
-	// (docs/explanation/secure-aggregation.md); "plain" disables it; default: plain
+	// (docs/explanation/secure-aggregation.md); "plain" disables it; default: masked for a new job,
+	// but plain for private jobs, devices and experiments; trees, forecasts, recommenders and
+	// language models must set it; a job update that omits it keeps it
 	Updates string `json:"updates,omitempty" yaml:"updates"`
 	// for secure aggregation: minimum number of honest nodes in a sum, at least 2
 	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`

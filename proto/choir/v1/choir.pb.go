@@ -7520,9 +7520,10 @@ type CreateTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LifetimeMs    uint64                 `protobuf:"varint,1,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
 	Labels        map[string]string      `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`    // "node", "device" or "coordinator"; empty means "node"
-	Count         uint32                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"` // number of tokens to create; 0 means 1
-	Uses          uint32                 `protobuf:"varint,5,opt,name=uses,proto3" json:"uses,omitempty"`   // number of nodes that each token admits; 0 means 1
+	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`                                 // "node", "device" or "coordinator"; empty means "node"
+	Count         uint32                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`                              // number of tokens to create; 0 means 1
+	Uses          uint32                 `protobuf:"varint,5,opt,name=uses,proto3" json:"uses,omitempty"`                                // number of nodes that each token admits; 0 means 1
+	LocalNodes    []string               `protobuf:"bytes,280,rep,name=local_nodes,json=localNodes,proto3" json:"local_nodes,omitempty"` // see CreateToken.local_nodes; dropped before protocol 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7590,6 +7591,13 @@ func (x *CreateTokenRequest) GetUses() uint32 {
 		return x.Uses
 	}
 	return 0
+}
+
+func (x *CreateTokenRequest) GetLocalNodes() []string {
+	if x != nil {
+		return x.LocalNodes
+	}
+	return nil
 }
 
 type CreateTokenReply struct {
@@ -8081,6 +8089,7 @@ type NodeStatus struct {
 	// epsilon_of_new_rows.
 	Periods          []*SpentPeriod `protobuf:"bytes,65,rep,name=periods,proto3" json:"periods,omitempty"`
 	EpsilonOfNewRows float64        `protobuf:"fixed64,66,opt,name=epsilon_of_new_rows,json=epsilonOfNewRows,proto3" json:"epsilon_of_new_rows,omitempty"`
+	Local            bool           `protobuf:"varint,280,opt,name=local,proto3" json:"local,omitempty"` // true if the node's rows are or were in a coordinator's own directory
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -8253,6 +8262,13 @@ func (x *NodeStatus) GetEpsilonOfNewRows() float64 {
 		return x.EpsilonOfNewRows
 	}
 	return 0
+}
+
+func (x *NodeStatus) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
 }
 
 // SpentPeriod is a range of consecutive UTC days whose rows have spent the same epsilon. Days are
@@ -10378,8 +10394,11 @@ type SubmitJobRequest struct {
 	Restart bool `protobuf:"varint,402,opt,name=restart,proto3" json:"restart,omitempty"`
 	// Asks a new job to make its own backtest, if it can and the request has none.
 	WantsBacktest bool `protobuf:"varint,412,opt,name=wants_backtest,json=wantsBacktest,proto3" json:"wants_backtest,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// True if the job is masked only because that is the default. It is then refused if the
+	// federation's nodes or other jobs make masks impossible.
+	MaskedByDefault bool `protobuf:"varint,280,opt,name=masked_by_default,json=maskedByDefault,proto3" json:"masked_by_default,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SubmitJobRequest) Reset() {
@@ -10513,6 +10532,13 @@ func (x *SubmitJobRequest) GetRestart() bool {
 func (x *SubmitJobRequest) GetWantsBacktest() bool {
 	if x != nil {
 		return x.WantsBacktest
+	}
+	return false
+}
+
+func (x *SubmitJobRequest) GetMaskedByDefault() bool {
+	if x != nil {
+		return x.MaskedByDefault
 	}
 	return false
 }
@@ -14673,13 +14699,15 @@ func (x *AnnounceEpoch) GetKey() *EpochKey {
 }
 
 type CreateToken struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	SecretHash    []byte                 `protobuf:"bytes,2,opt,name=secret_hash,json=secretHash,proto3" json:"secret_hash,omitempty"` // SHA-256 of the secret
-	ExpiresMs     int64                  `protobuf:"varint,3,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
-	Role          string                 `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
-	Labels        map[string]string      `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Uses          uint32                 `protobuf:"varint,6,opt,name=uses,proto3" json:"uses,omitempty"` // number of nodes that the token admits; 0 means 1
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Id         string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	SecretHash []byte                 `protobuf:"bytes,2,opt,name=secret_hash,json=secretHash,proto3" json:"secret_hash,omitempty"` // SHA-256 of the secret
+	ExpiresMs  int64                  `protobuf:"varint,3,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	Role       string                 `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
+	Labels     map[string]string      `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Uses       uint32                 `protobuf:"varint,6,opt,name=uses,proto3" json:"uses,omitempty"` // number of nodes that the token admits; 0 means 1
+	// The nodes in the coordinator's own directory, which cannot hide other nodes in a masked sum.
+	LocalNodes    []string `protobuf:"bytes,280,rep,name=local_nodes,json=localNodes,proto3" json:"local_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14754,6 +14782,13 @@ func (x *CreateToken) GetUses() uint32 {
 		return x.Uses
 	}
 	return 0
+}
+
+func (x *CreateToken) GetLocalNodes() []string {
+	if x != nil {
+		return x.LocalNodes
+	}
+	return nil
 }
 
 type Enrol struct {
@@ -22344,14 +22379,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"lacksBytes\x12\x1f\n" +
 	"\vlacks_start\x18\x06 \x01(\bR\n" +
 	"lacksStart\x12\x12\n" +
-	"\x04runs\x18\a \x01(\x04R\x04runs\"\xf0\x01\n" +
+	"\x04runs\x18\a \x01(\x04R\x04runs\"\x92\x02\n" +
 	"\x12CreateTokenRequest\x12\x1f\n" +
 	"\vlifetime_ms\x18\x01 \x01(\x04R\n" +
 	"lifetimeMs\x12@\n" +
 	"\x06labels\x18\x02 \x03(\v2(.choir.v1.CreateTokenRequest.LabelsEntryR\x06labels\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\rR\x05count\x12\x12\n" +
-	"\x04uses\x18\x05 \x01(\rR\x04uses\x1a9\n" +
+	"\x04uses\x18\x05 \x01(\rR\x04uses\x12 \n" +
+	"\vlocal_nodes\x18\x98\x02 \x03(\tR\n" +
+	"localNodes\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"T\n" +
@@ -22389,7 +22426,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf1\x05\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x88\x06\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
@@ -22412,7 +22449,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06uptake\x18\x0f \x03(\v2\x10.choir.v1.UptakeR\x06uptake\x12\x18\n" +
 	"\aepsilon\x18\x10 \x01(\x01R\aepsilon\x12/\n" +
 	"\aperiods\x18A \x03(\v2\x15.choir.v1.SpentPeriodR\aperiods\x12-\n" +
-	"\x13epsilon_of_new_rows\x18B \x01(\x01R\x10epsilonOfNewRows\x1a9\n" +
+	"\x13epsilon_of_new_rows\x18B \x01(\x01R\x10epsilonOfNewRows\x12\x15\n" +
+	"\x05local\x18\x98\x02 \x01(\bR\x05local\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Y\n" +
@@ -22548,7 +22586,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x97\x04\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xc4\x04\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -22566,7 +22604,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04keys\x18\x90\x03 \x03(\tR\x04keys\x12\x17\n" +
 	"\x06unmask\x18\x91\x03 \x01(\bR\x06unmask\x12\x19\n" +
 	"\arestart\x18\x92\x03 \x01(\bR\arestart\x12&\n" +
-	"\x0ewants_backtest\x18\x9c\x03 \x01(\bR\rwantsBacktest\"\x86\x01\n" +
+	"\x0ewants_backtest\x18\x9c\x03 \x01(\bR\rwantsBacktest\x12+\n" +
+	"\x11masked_by_default\x18\x98\x02 \x01(\bR\x0fmaskedByDefault\"\x86\x01\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -22950,7 +22989,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05chain\x18\x03 \x03(\fR\x05chain\"5\n" +
 	"\rAnnounceEpoch\x12$\n" +
-	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.EpochKeyR\x03key\"\xfb\x01\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.EpochKeyR\x03key\"\x9d\x02\n" +
 	"\vCreateToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vsecret_hash\x18\x02 \x01(\fR\n" +
@@ -22959,7 +22998,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"expires_ms\x18\x03 \x01(\x03R\texpiresMs\x12\x12\n" +
 	"\x04role\x18\x04 \x01(\tR\x04role\x129\n" +
 	"\x06labels\x18\x05 \x03(\v2!.choir.v1.CreateToken.LabelsEntryR\x06labels\x12\x12\n" +
-	"\x04uses\x18\x06 \x01(\rR\x04uses\x1a9\n" +
+	"\x04uses\x18\x06 \x01(\rR\x04uses\x12 \n" +
+	"\vlocal_nodes\x18\x98\x02 \x03(\tR\n" +
+	"localNodes\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8f\x01\n" +

@@ -105,6 +105,10 @@ func (u unavailableError) GRPCStatus() *status.Status {
 
 func (u unavailableError) Unwrap() []error { return u }
 
+// PlainHint says how to run a job that cannot have the default masks.
+const PlainHint = "to let the coordinators read each node's update, add this line to the job file: " +
+	"privacy: {updates: plain}"
+
 // JobError adds a hint to a coordinator's error about a job.
 func JobError(name string, err error) error {
 	switch status.Code(err) {
@@ -112,6 +116,9 @@ func JobError(name string, err error) error {
 		if rpc.Reason(err) == rpc.Unmasks {
 			return usererr.WithHint(Explain(err), "use a job with privacy: {updates: masked}; or, if "+
 				"the nodes' owners accept this, add --unmask")
+		}
+		if rpc.Reason(err) == rpc.CannotMask {
+			return usererr.WithHint(Explain(err), PlainHint)
 		}
 	case codes.NotFound:
 		return usererr.WithHint(Explain(err), "run choir job list to see the jobs")

@@ -191,6 +191,7 @@ func newSubmission(
 	s.file = *j
 	s.Keys = s.keys()
 	s.defaultUser()
+	s.allowMaskSettings()
 	if s.Spec, err = s.resolve(); err != nil {
 		return nil, err
 	}

@@ -6,22 +6,12 @@ import (
 	"strings"
 
 	"choir.example/internal/job"
-	"choir.example/internal/job/mechanism"
 	"choir.example/internal/usererr"
 )
 
 // Removing a key from a job file never weakens the job's protection. The coordinators refuse lower
-// values of hide_among, colluders, minimum_cohort and leaf_rows by name. This file covers the rest.
-
-// keepMasks makes a file that omits privacy.updates keep the secure aggregation of the stored job,
-// along with the defaults that depend on it. It returns that key if it did so.
-func (s *Submission) keepMasks(stored job.Description) (kept []string) {
-	if s.file.Privacy.Updates != "" || !mechanism.MasksOf(stored.Privacy).On {
-		return nil
-	}
-	s.file.Privacy.Updates = mechanism.Masked
-	return []string{"privacy.updates"}
-}
+// values of hide_among, colluders, minimum_cohort and leaf_rows by name, and keepUpdates keeps
+// the masks. This file covers the rest.
 
 // checkRemovedProtection refuses an update from `stored` to `next` that changes differential
 // privacy or ends clipping because the file omits a key. The previous file set storedKeys.

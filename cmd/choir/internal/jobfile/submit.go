@@ -26,6 +26,9 @@ func (s *Submission) Submit(
 	if err := s.inheritRelease(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}
+	if err := s.maskByDefault(); err != nil {
+		return err
+	}
 	if err := cmp.Or(s.checkSequenceModel(), s.CheckUser()); err != nil {
 		return err
 	}

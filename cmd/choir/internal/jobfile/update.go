@@ -93,7 +93,7 @@ func (s *Submission) applyTo(
 	if err != nil {
 		return nil, err
 	}
-	keptProtection := append(s.keepMasks(stored), s.keepUser(stored)...)
+	keptProtection := append(s.keepUpdates(stored), s.keepUser(stored)...)
 	fresh, err := s.describeAsNew(ctx, to, present.Spec, stderr)
 	if err != nil {
 		return nil, err

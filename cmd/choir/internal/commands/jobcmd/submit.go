@@ -27,6 +27,9 @@ func (submitCommand) Help() string {
 	return `See deploy/local/job.yaml for an example, and docs/reference/configuration.md for all keys. Paths in
 a job file are relative to the file.
 
+A new job uses secure aggregation unless its file says privacy: {updates: plain}. If that is
+impossible, the job is refused. Private jobs, devices and experiments are plain by default.
+
 If the job sets none of the keys architecture, local and strategy, choir chooses settings that suit
 its schema. If such a job does not set rounds either, it trains until the model stops improving and
 releases the best round's model. The command prints the chosen settings, and the job keeps them.

@@ -33,6 +33,9 @@ import (
 // variant of an imported model.
 const defaultImportPrune cli.Percent = 50
 
+const plainPushHint = "pass public rows with --validation FILE, so that nodes do not evaluate the " +
+	"model; or, to let the coordinators read each node's evaluation, add --plain"
+
 // pushCommand is `choir model push`.
 type pushCommand struct {
 	client.ContextFlag
@@ -46,6 +49,7 @@ type pushCommand struct {
 	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables alerts. Default: the value in the model file, or else the value of the served release." placeholder:"P" group:"Release:"`
 	Unsure     *float64     `help:"Abstain from predicting a class if the highest probability is below this value; 0 never abstains. Default: the value in the model file, or else the value of the served release." placeholder:"P" group:"Release:"`
 	Prune      *cli.Percent `help:"Also release pruned-int8 with this share of the weights removed; 0% skips it. Default: as in the served release, or 50% for the first release of an .onnx file." placeholder:"SHARE" group:"Release:"`
+	Plain      bool         `help:"Let the coordinators read each node's evaluation of the model. Default: nodes use secure aggregation."`
 	jobfile.UnmaskFlag
 	modelfile.ParityFlags
 	StudentFlags
@@ -61,8 +65,8 @@ default quality gates. This runs as a job without training rounds, and the comma
 finish. The audit log records the operator. A model is held, and the command fails, if it is clearly
 worse than the served release or the baseline, or cannot be compared; see choir model release.
 
-If the policy requires approval, the job waits until an officer runs choir job approve. If the
-policy requires secure aggregation, nodes mask their evaluation results.
+If the policy requires approval, the job waits until an officer runs choir job approve. Without
+--validation, nodes evaluate the model and mask their results. If they cannot, the push needs --plain.
 
 An .onnx, XGBoost or LightGBM file is converted to choir's own layers or trees; see
 docs/how-to/import-models.md. An ONNX graph receives the schema's raw values, by name or in column
@@ -115,6 +119,13 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if p.Masks, err = c.requiredMasks(ctx, t, f); err != nil {
 		return err
 	}
+	byDefault := c.Validation == "" && !p.Masks.On && !c.Plain && !c.Unmask
+	if byDefault && c.Canary > 0 {
+		return usererr.WithHint(errors.New("nodes mask their evaluations by default, but a masked job "+
+			"cannot have a canary"), plainPushHint)
+	} else if byDefault {
+		p.Masks = mechanism.MasksOf(mechanism.Privacy{Updates: mechanism.Masked})
+	}
 	req, file, err := p.Job()
 	if hint := rowsfile.Hint(err); hint != "" {
 		return usererr.WithHint(err, hint)
@@ -125,8 +136,11 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	req.Unmask = c.Unmask
+	req.MaskedByDefault = byDefault
 	reply, err := pushJob(ctx, f, req, file)
 	switch {
+	case rpc.Reason(err) == rpc.CannotMask:
+		return usererr.WithHint(client.Explain(err), plainPushHint)
 	case rpc.Reason(err) == rpc.Unmasks:
 		return usererr.WithHint(client.Explain(err), "pass public rows with --validation FILE, so that "+
 			"nodes do not evaluate the model; or, if their owners accept this, add --unmask")

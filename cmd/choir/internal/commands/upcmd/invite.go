@@ -36,6 +36,7 @@ type InviteCommand struct {
 	Job    []string      `help:"A job to invite the node for. Can be repeated. Default: the jobs in the directory of choir up, or elsewhere all active jobs." placeholder:"NAME" identifier:""`
 	Like   string        `help:"Copy the format options from this existing shop. Choose a shop that formats its files in the same way as the new shop. Default: the first running shop." placeholder:"SHOP" identifier:""`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
+	Plain  bool          `help:"Confirm an invitation to a job without secure aggregation or differential privacy. The coordinators can then read the node's updates."`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
 
 	PublicValues []string `help:"Declare this column's values public, if a schema of version 6 lists some that fewer than three customers have. Can be repeated." placeholder:"COLUMN" sep:"none"`
@@ -50,6 +51,10 @@ new machine and run choir join there.
 The file contains a join token and the terms: each job's purpose, schema, protection and minimum
 cohort. In a directory with local shops, it also has their number and date formats. It contains no
 rows. Anyone who has the file can join, so send it over a trusted channel.
+
+A job with plain updates needs --plain. For a masked job, the command says how many more nodes must
+join before the new one trains. Nodes in the coordinator's own directory do not count. Tokens and
+directories prove nothing about owners: one owner can run several nodes.
 
 The first invitation moves the root key's passphrase from the directory of choir up to your
 configuration directory, and prints it once.
@@ -83,19 +88,29 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	inv, err := c.newInvitation(ctx, f, d)
+	inv, specs, err := c.newInvitation(ctx, f, d)
 	if err != nil {
 		return err
 	}
 	if err := c.withholdValues(t, d, &inv); err != nil {
 		return err
 	}
-	enrolled, err := c.enrolledNode(ctx, f)
+	nodes, err := f.Nodes(ctx)
+	if err != nil {
+		return client.Explain(err)
+	}
+	enrolled, err := c.enrolledNode(nodes)
 	if err != nil {
 		return err
 	}
+	if enrolled == nil {
+		if err := c.checkPlain(specs); err != nil {
+			return err
+		}
+	}
+	local := d.localNodes()
 	// A node that enrols again takes the token's labels, by which jobs select it.
-	if inv.Token, err = newToken(ctx, f, c.Expiry, enrolled.GetLabels()); err != nil {
+	if inv.Token, err = newToken(ctx, f, c.Expiry, enrolled.GetLabels(), local...); err != nil {
 		return err
 	}
 	text, err := json.MarshalIndent(inv, "", "  ")
@@ -111,18 +126,15 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 				"file away from the key\n", d.folder.Path(passphraseFile), err)
 		}
 	}
+	if enrolled == nil {
+		c.noteMasks(t.Err, specs, nodes, local)
+	}
 	return c.printInstructions(t, out, inv, enrolled != nil)
 }
 
 // enrolledNode returns the node that has the invited name, or nil if the name is unused. It fails
 // if that node can never join again.
-func (c *InviteCommand) enrolledNode(
-	ctx context.Context, f *client.Federation,
-) (*choirv1.NodeStatus, error) {
-	nodes, err := f.Nodes(ctx)
-	if err != nil {
-		return nil, client.Explain(err)
-	}
+func (c *InviteCommand) enrolledNode(nodes []*choirv1.NodeStatus) (*choirv1.NodeStatus, error) {
 	for _, n := range nodes {
 		if n.Name != c.Name {
 			continue
@@ -176,15 +188,15 @@ func acceptsConnections(address string) bool {
 	return err == nil && conn.Close() == nil
 }
 
-// newInvitation returns the invitation without its token. d is nil outside the directory of
-// choir up.
+// newInvitation returns the invitation without its token, and the specifications of its jobs. d is
+// nil outside the directory of choir up.
 func (c *InviteCommand) newInvitation(
 	ctx context.Context, f *client.Federation, d *deployment,
-) (inv invitation, err error) {
+) (inv invitation, specs []*choirv1.JobSpec, err error) {
 	wanted, schemaFiles := c.Job, map[string]string{}
 	if d != nil {
 		if err := c.checkShops(d.shopNames()); err != nil {
-			return inv, err
+			return inv, nil, err
 		}
 		for _, j := range d.jobs {
 			schemaFiles[j.jobOnDisk.Name] = j.job.SchemaFile
@@ -195,29 +207,30 @@ func (c *InviteCommand) newInvitation(
 	}
 	statuses, err := fetchJobs(ctx, f, wanted)
 	if err != nil {
-		return inv, err
+		return inv, nil, err
 	}
 	var jobs []invitedJob
 	for _, status := range statuses {
 		if err := c.checkValuesOf(status); err != nil {
-			return inv, err
+			return inv, nil, err
 		}
 		j, err := describeInvitedJob(ctx, f, status, schemaFiles[status.Name])
 		if err == nil && d != nil {
 			j.Dialect, err = c.dialectFor(ctx, d, j)
 		}
 		if err != nil {
-			return inv, err
+			return inv, nil, err
 		}
 		jobs = append(jobs, j)
+		specs = append(specs, cmp.Or(status.PendingSpec, status.Spec))
 	}
 	inv = invitation{Name: c.Name, invitedJob: jobs[0], MoreJobs: jobs[1:]}
 	if weakened := inv.weakenedJob(); weakened != "" && c.Job == nil {
-		return inv, usererr.WithHint(fmt.Errorf("another job lacks the protection of job %s, so the "+
-			"node's policy could not require it", weakened), "invite the node only for that job with "+
-			"--job "+weakened+", or name every job with --job to accept the weaker policy")
+		return inv, nil, usererr.WithHint(fmt.Errorf("another job lacks the protection of job %s, so "+
+			"the node's policy could not require it", weakened), "invite the node only for that job "+
+			"with --job "+weakened+", or name every job with --job to accept the weaker policy")
 	}
-	return inv, nil
+	return inv, specs, nil
 }
 
 // checkShops compares the names on the command line with those of the local shops.

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
@@ -25,6 +26,7 @@ import (
 	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 const nodeConfigTemplate = `# Configuration of a shop's node, for choir %s or choir node --config.
@@ -273,7 +275,16 @@ func (d *deployment) enrol(ctx context.Context, s *shop) error {
 	if err != nil {
 		return err
 	}
-	text, err := newToken(ctx, f, localTokenLifetime, nil)
+	nodes, err := f.Nodes(ctx)
+	if err != nil {
+		return client.Explain(err)
+	}
+	local := d.localNodes()
+	// An enrolled node with the name of a new shop belongs to someone else.
+	if !slices.ContainsFunc(nodes, func(n *choirv1.NodeStatus) bool { return n.Name == s.Name }) {
+		local = append(local, s.Name)
+	}
+	text, err := newToken(ctx, f, localTokenLifetime, nil, local...)
 	if err != nil {
 		return err
 	}

@@ -97,5 +97,8 @@ schema: %s
 %s
 # To train only once, remove the next line.
 every: 24h
-%s%s`, m.Name, name, schema, rule, job.RoutineLines, m.candidate.yaml)
+%s# choir try has pooled the files, so the coordinator may read each node's update. If other owners
+# will join, write masked before the first choir up.
+privacy: {updates: plain}
+%s`, m.Name, name, schema, rule, job.RoutineLines, m.candidate.yaml)
 }
