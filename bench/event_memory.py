@@ -80,7 +80,7 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     rows, n1 = events(items), ("--config", "n1.yaml")
     addresses = [f"127.0.0.1:{args.port + i}" if args.port else free_address() for i in range(3)]
     f.write("schema.yaml", schema(items))
-    f.write("job.yaml", {"name": "shop", "schema": "schema.yaml", "minimum_cohort": 2})
+    f.write("job.yaml", {"name": "shop", "schema": "schema.yaml", "minimum_cohort": 2, "privacy": {"updates": "plain"}})
     f.write("c1.yaml", {"name": "c1", "cluster": "chain", "address": addresses[0], "dir": "c1"})
     f.start("coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key")
     f.run("cluster", "status", "-o", "json", until='"protocol":[6-9]')

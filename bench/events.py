@@ -165,6 +165,8 @@ def federation(args: argparse.Namespace, shops: list[list[Row]]) -> Iterator[lis
         entries = "".join(f"  - {{name: s{i}, file: s{i}.csv}}\n" for i in range(len(shops)))
         (folder / "shops.yaml").write_text("shops:\n" + entries)
         settings = "minimum_cohort: 1" if len(shops) == 1 else args.job
+        if "privacy:" not in settings:
+            settings += f"\nprivacy: {{updates: {'masked' if len(shops) >= 3 else 'plain'}}}"
         (folder / "job.yaml").write_text(f"name: {ITEM}\nschema: schema.yaml\n{settings}\n")
         command, log = [args.choir, "up", "-o", "json", "--address", f"127.0.0.1:{args.port}"], folder / "up.log"
         with subprocess.Popen(command, cwd=home, env=env, stdout=subprocess.PIPE, stderr=log.open("w")) as up:

@@ -44,7 +44,8 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     f.run("try", "lines.csv", *task, "--out", "try")
     print(f"choir try: {time.monotonic() - start:.0f} s", flush=True)
     trees = {"architecture": {"name": "trees"}, "quantiles": [0.1, 0.9], "minimum_cohort": 1}
-    f.write("job.yaml", {"name": "demand", "schema": "try/schema.yaml", "every": "24h", **trees})
+    job = {"name": "demand", "schema": "try/schema.yaml", "every": "24h", "privacy": {"updates": "plain"}}
+    f.write("job.yaml", {**job, **trees})
     f.write("c1.yaml", {"name": "c1", "cluster": "chain", "address": free_address(), "dir": "c1"})
     f.write("n1.yaml", {"name": "n1", "dir": "n1", "http": free_address(), "memory": args.memory})
     f.start("coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key")

@@ -78,7 +78,8 @@ class Federation(Site):
                 self.run("data", "import", "--config", f"n{i}.yaml", "--schema", "schema.yaml",
                          "--part", part, f"{part}.csv")
         (self.home / "job.yaml").write_text(json.dumps({
-            "name": "replies", "schema": "schema.yaml", "parties": len(shops), **job,
+            "name": "replies", "schema": "schema.yaml", "parties": len(shops),
+            "privacy": {"updates": "masked" if len(shops) >= 3 else "plain"}, **job,
             "architecture": {"name": "external", "model": "start.safetensors"}}))
         self.run("job", "submit", "job.yaml")
         print(self.run("job", "watch", "replies"), file=sys.stderr)
@@ -177,7 +178,7 @@ def main() -> None:
 
     with Federation(args.choir, args.base) as site:
         began = time.monotonic()
-        release = site.train(shops, {"rounds": ROUNDS, "privacy": {"updates": "masked"}}, out / "federated")
+        release = site.train(shops, {"rounds": ROUNDS}, out / "federated")
         print(f"set-up and job: {time.monotonic() - began:.0f} s")
         print(f"initial model file: {(site.home / 'start.safetensors').stat().st_size / 1e6:.2f} MB")
         site.run("predict", "replies", "--config", "n0.yaml", "--wait", "10m", "question=Hello")

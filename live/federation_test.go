@@ -266,7 +266,8 @@ func (s *site) submit(name string, keys map[string]string) {
 	}
 	// Tests of disks, memory and uploads rely on full-size updates. Every version supports this
 	// key, and a job that sets it gets no codec.
-	all := map[string]string{"name": name, "compression": "{range: 4}"}
+	all := map[string]string{"name": name, "compression": "{range: 4}",
+		"privacy": "{updates: plain}"}
 	for k, v := range keys {
 		all[k] = v
 	}

@@ -32,6 +32,7 @@ columns:
 schema: purchases.yaml
 rounds: 6
 recommend: both
+privacy: {updates: plain}
 compression: {sparse: true}
 minimum_cohort: 3
 duration: 20s
@@ -118,7 +119,8 @@ func BenchmarkLatencyOfShop(b *testing.B) {
 		{"items", "recommend: both\nrounds: 2\nlocal: {batch: 256, negatives: 256}"},
 	} {
 		write(b, s.path("next.yaml"), fmt.Sprintf(
-			"name: %s\nschema: purchases.json\nminimum_cohort: 1\n%s\n", job.name, job.settings))
+			"name: %s\nschema: purchases.json\nminimum_cohort: 1\n%s\n", job.name,
+			plainUnlessSet(job.settings)))
 		s.choir("job", "submit", "next.yaml")
 		s.ended(job.name, tier.Timeout)
 		s.serves("shop1", job.name, 1)

@@ -92,7 +92,8 @@ func TestLibraryWithAnEncoder(t *testing.T) {
 		{"name": "intent", "kind": "category", "categories": ["card", "delivery"]}]}`)
 	write(t, s.path("asks.csv"),
 		"question,intent\n"+strings.Repeat("my card is lost,card\nwhere is my parcel,delivery\n", 40))
-	write(t, s.path("intent.yaml"), "name: intent\nschema: asks.json\nminimum_cohort: 2\nrounds: 2\n")
+	write(t, s.path("intent.yaml"),
+		plainUnlessSet("name: intent\nschema: asks.json\nminimum_cohort: 2\nrounds: 2"))
 	s.bootstrap()
 	s.enrol("n1")
 	s.choir("data", "import", "--config", "n1.yaml", "--schema", "asks.json", "asks.csv")

@@ -73,7 +73,7 @@ func TestMemoryOfBaskets(t *testing.T) {
 		began = time.Now()
 	}
 	stage("import")
-	for i, settings := range []string{"", "privacy: {updates: masked}"} {
+	for i, settings := range []string{"privacy: {updates: plain}", "privacy: {updates: masked}"} {
 		job := fmt.Sprint("job", i)
 		write(t, s.path("job.yaml"), fmt.Sprintf(
 			"name: %s\nmodel: next\nschema: schema.yaml\nminimum_cohort: 3\n%s\n", job, settings))

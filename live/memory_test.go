@@ -67,7 +67,7 @@ func TestMemoryOfServedModels(t *testing.T) {
 	}{{"big", 5500, 0}, {"fit", 1200, 1}, {"fit", 1200, 2}} {
 		job := fmt.Sprint("job", i)
 		write(t, s.path("job.yaml"), fmt.Sprintf("name: %s\nmodel: %s\nschema: some/shop.yaml\n"+
-			"rounds: 1\nminimum_cohort: 1\nseed: %d\nlocal: {learning_rate: 0.01}\n"+
+			"privacy: {updates: plain}\nrounds: 1\nminimum_cohort: 1\nseed: %d\nlocal: {learning_rate: 0.01}\n"+
 			"architecture: {name: mlp, hidden: [%d, %[4]d]}\n", job, c.model, i+1, c.width))
 		s.choir("job", "submit", "job.yaml")
 		if p := s.start("watch", "job", "watch", job); p.wait(t, 5*time.Minute) != 0 {
@@ -96,7 +96,7 @@ func lifeOfANode(t *testing.T, key, last string) (peak int64, round time.Duratio
 	write(t, s.path("n.yaml"), s.move(fmt.Sprintf("name: n\ndir: n\nhttp: 127.0.0.1:8081\n"+
 		"round_rows: %d\n%s\n", memoryRows(), key)))
 	write(t, s.path("job.yaml"), "name: purchase\nschema: some/shop.yaml\nrounds: 4\n"+
-		"minimum_cohort: 1\nduration: 1h\n"+tier.Setting("JOB")+"\n")
+		"minimum_cohort: 1\nduration: 1h\n"+plainUnlessSet(tier.Setting("JOB"))+"\n")
 	s.manyRows("many.csv", memoryRows())
 	defer os.Remove(s.path("many.csv"))
 	defer s.start("c", "coordinator", "--bootstrap", "--config", "c.yaml", "--root-key", "root.key",

@@ -38,7 +38,8 @@ func TestAMillionLoggedPredictions(t *testing.T) {
 	save("new.csv", wideOrders(5000, 1_005_000))
 	save("schema.yaml", do("data schema --draft first.csv --label y --key order --owner customer"))
 	save("shops.yaml", "shops: [{name: north, file: first.csv}]")
-	save("job.yaml", "{name: y, schema: schema.yaml, architecture: {name: trees}}")
+	save("job.yaml",
+		"{name: y, schema: schema.yaml, architecture: {name: trees}, privacy: {updates: plain}}")
 	up := spawn(t, "up", dir, env, choir, "up")
 	do("predict y first.csv --wait 2m")
 	up.stop(t)

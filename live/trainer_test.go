@@ -45,10 +45,19 @@ func withTrainer(t testing.TB, voters, nodes int, needs, script string) (s *site
 	return s, names
 }
 
+// plainUnlessSet gives a job without privacy settings plain updates, which any number of nodes and
+// every kind of model can have.
+func plainUnlessSet(keys string) string {
+	if strings.Contains(keys, "privacy:") {
+		return keys
+	}
+	return keys + "\nprivacy: {updates: plain}\n"
+}
+
 // submitText submits a job with these keys.
 func (s *site) submitText(name, keys string, flags ...string) {
 	s.t.Helper()
-	write(s.t, s.path(name+".job.yaml"), "name: "+name+"\n"+keys)
+	write(s.t, s.path(name+".job.yaml"), "name: "+name+"\n"+plainUnlessSet(keys))
 	s.choir(append([]string{"job", "submit", name + ".job.yaml"}, flags...)...)
 }
 

@@ -37,7 +37,8 @@ func newChain(t *testing.T) chain {
 	for name, text := range map[string]string{
 		"rows.csv":   rows,
 		"shops.yaml": "shops: [{name: north, file: rows.csv}, {name: south, file: rows.csv}]",
-		"job.yaml":   "{name: returned, schema: schema.yaml, rounds: 2, every: 24h}",
+		"job.yaml": "{name: returned, schema: schema.yaml, rounds: 2, every: 24h, " +
+			"privacy: {updates: plain}}",
 		"schema.yaml": `{name: orders, unit: order, label: returned, columns: [
   {name: price, kind: numeric, max: 200},
   {name: category, kind: category, categories: [bags, shoes]},

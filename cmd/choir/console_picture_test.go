@@ -136,7 +136,7 @@ func (l *life) runShops() {
 		"  - {name: price, kind: numeric, min: 0, max: 200}\n"+
 		"  - {name: pages, kind: numeric, min: 0, max: 99}\n"+
 		"  - {name: purchase, kind: boolean}\n")
-	l.write("job.yaml", "name: purchase\nschema: schema.yaml\nevery: 168h\nrounds: 8\n")
+	l.writeJobFile("name: purchase\nschema: schema.yaml\nevery: 168h\nrounds: 8\n")
 	for i := range shops {
 		s := &lifeShop{name: fmt.Sprint("shop-", i+1)}
 		l.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\n", s.name)

@@ -306,7 +306,7 @@ func (d *daily) install(s *lifeShop, name string) {
 func (d *daily) submit() {
 	const job = "name: daily\nschema: schema.yaml\nevery: 24h\nvalidation: public.csv\n" +
 		"student_rows: 64\nstudent_epochs: 1\n"
-	path := d.write("job.yaml", job+"window: %dd\nprivacy: {protect: example, epsilon: %d%s}\n",
+	path := d.writeJobFile(job+"window: %dd\nprivacy: {protect: example, epsilon: %d%s}\n",
 		dailyWindow(), dailyCap, d.keys)
 	file, err := jobfile.Read(path, jobfile.Overrides{}, io.Discard)
 	d.must(err)
@@ -314,7 +314,7 @@ func (d *daily) submit() {
 	d.must(err)
 	d.privacy = settings.Privacy
 	if !d.private {
-		d.write("job.yaml", job+"rounds: %d\n", file.Spec.Rounds)
+		d.writeJobFile(job+"rounds: %d\n", file.Spec.Rounds)
 	}
 	d.choir("job submit ./job.yaml")
 }

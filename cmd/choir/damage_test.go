@@ -204,7 +204,7 @@ func (d *damagedShop) sendAll() {
 }
 
 func (d *damagedShop) runJob(name, keys string) {
-	d.write("job.yaml", "name: %s\nschema: visits.yaml\narchitecture: {name: mlp, hidden: [2]}\n"+
+	d.writeJobFile("name: %s\nschema: visits.yaml\narchitecture: {name: mlp, hidden: [2]}\n"+
 		"rounds: 2\nminimum_cohort: 3\nstudent_rows: 16\nstudent_epochs: 1\n%s\n", name, keys)
 	d.choir("job submit ./job.yaml")
 	time.Sleep(time.Minute)

@@ -115,7 +115,7 @@ func TestRestoreOfAnOlderSchemaAndItsReport(t *testing.T) {
 		m.on(n2, true, "is settled", "node erasures --confirm-restore")
 		m.wantRestoreAlert(n2)
 
-		m.choir("job submit %s", m.write("job.yaml", "{name: gifts, schema: new.yaml, rounds: 2,\n"+
+		m.choir("job submit %s", m.writeJobFile("{name: gifts, schema: new.yaml, rounds: 2,\n"+
 			"  architecture: {name: mlp, hidden: [2]}, minimum_cohort: 2, publish: none, purpose: wrap}"))
 		m.on(n3, true, "lacks what job gifts needs: new column gift", "data restore ./rows")
 		m.on(n3, true, "choir data schema --accept", "node erasures --confirm-restore")
@@ -257,7 +257,7 @@ func TestRestoredAndMovedRowsKeepTheirReleases(t *testing.T) {
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		m.addCustomers(n1)
-		m.choir("job submit %s", m.write("job.yaml", "{name: z, schema: sales.yaml, rounds: 2,\n"+
+		m.choir("job submit %s", m.writeJobFile("{name: z, schema: sales.yaml, rounds: 2,\n"+
 			"  architecture: {name: mlp, hidden: [2]}, minimum_cohort: 1}"))
 		time.Sleep(time.Minute)
 		const want, show = "releases trained on these rows: z@1\n", "data show --owner anna"

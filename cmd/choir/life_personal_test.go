@@ -33,7 +33,7 @@ func personalStory(t *testing.T, keys string, story func(l *life, odd *lifeShop)
 
 // releaseDefault runs a job with default settings until it publishes a release.
 func (l *life) releaseDefault(name, keys string) {
-	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-0.yaml\nrounds: 6\nstudent_rows: 64\n"+
+	l.writeJobFile("name: %s\nmodel: m\nschema: schema-0.yaml\nrounds: 6\nstudent_rows: 64\n"+
 		"student_epochs: 1\n%s\n", name, keys)
 	l.choir("job submit ./job.yaml")
 	l.jobs[name] = lifeJob{}
@@ -124,10 +124,10 @@ func TestOwnersDecideOnPersonalModels(t *testing.T) {
 		}
 
 		const private = `privacy: {protect: example, epsilon: 8, user: ""}`
-		l.write("job.yaml", "name: p\nschema: schema-0.yaml\npersonalise: true\n%s\n", private)
+		l.writeJobFile("name: p\nschema: schema-0.yaml\npersonalise: true\n%s\n", private)
 		l.refuses("job submit ./job.yaml", "personalise: true in node.yaml")
 		l.reconfigure(odd, "serve_worse: true")
-		l.write("job.yaml", "name: p\nmodel: m\nschema: schema-0.yaml\nrounds: 4\n%s\n", private)
+		l.writeJobFile("name: p\nmodel: m\nschema: schema-0.yaml\nrounds: 4\n%s\n", private)
 		l.choir("job submit ./job.yaml")
 		l.until("it serves the private release", func() bool { return l.serving(odd).Version == 3 })
 		l.wantAnswer(odd, "shared")
@@ -206,7 +206,7 @@ func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
 		shop := l.shops[1]
 		text, err := os.ReadFile(l.path("job.yaml"))
 		l.must(err)
-		l.write("job.yaml", "%s", bytes.Replace(text, []byte("false"), []byte("true"), 1))
+		l.writeJobFile("%s", bytes.Replace(text, []byte("false"), []byte("true"), 1))
 		l.expect(l.choir("job update j ./job.yaml"), "personalise")
 		l.wantAnswer(shop, "shared")
 		l.importRows(shop, store.Train, 400, false)

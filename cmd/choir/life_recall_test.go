@@ -69,7 +69,7 @@ func recallStory(t *testing.T, story func(*life)) {
 
 // trainJob submits a job and waits until it is idle.
 func (l *life) trainJob(name string, seed int, keys string) {
-	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-0.yaml\nseed: %d\nstudent_rows: 64\n"+
+	l.writeJobFile("name: %s\nmodel: m\nschema: schema-0.yaml\nseed: %d\nstudent_rows: 64\n"+
 		"student_epochs: 1\n%s\n%s\n", name, seed, l.kind.good[0], keys)
 	l.choir("job submit ./job.yaml")
 	l.jobs[name] = lifeJob{recurs: strings.Contains(keys, "every")}
@@ -156,9 +156,9 @@ func TestRecallReachesEveryNode(t *testing.T) {
 		l.refuses("model pull m --version 2 --to ./again", "was recalled")
 		l.refuses("job model second --to ./again", "olga recalled release 2 of m")
 		l.refuses("job continue second --rounds 1", "olga recalled release 2 of m")
-		l.refuses("model push ./two", "olga recalled release 2 of m")
-		l.refuses("model push ./two --name other", "olga recalled release 2 of m")
-		l.write("job.yaml", "name: j\nmodel: m\nschema: schema-0.yaml\nstart: m@2\n%s\n", l.kind.good[0])
+		l.refuses("model push ./two --plain", "olga recalled release 2 of m")
+		l.refuses("model push ./two --name other --plain", "olga recalled release 2 of m")
+		l.writeJobFile("name: j\nmodel: m\nschema: schema-0.yaml\nstart: m@2\n%s\n", l.kind.good[0])
 		l.refuses("job submit ./job.yaml", "release 2 of m was recalled")
 
 		// Predictions fail if there is no earlier release to fall back to. A revoked node also
@@ -232,7 +232,7 @@ func TestRecallAndJobs(t *testing.T) {
 			l.switchOff(s)
 			off = append(off, s)
 		}
-		l.write("job.yaml", "name: on\nmodel: m\nschema: schema-0.yaml\nstart: m@4\n%s\n", l.kind.good[0])
+		l.writeJobFile("name: on\nmodel: m\nschema: schema-0.yaml\nstart: m@4\n%s\n", l.kind.good[0])
 		l.choir("job submit ./job.yaml")
 		time.Sleep(time.Second)
 		for _, r := range slices.Backward(l.releases[3:]) {

@@ -138,6 +138,21 @@ func (l *life) write(name, format string, args ...any) string {
 	return l.path(name)
 }
 
+// writeJobFile writes job.yaml. A job without privacy settings gets plain updates, which any number of
+// shops and every kind of model can have.
+func (l *life) writeJobFile(format string, args ...any) string {
+	const plain = "privacy: {updates: plain}"
+	text := strings.TrimSpace(fmt.Sprintf(format, args...))
+	switch {
+	case strings.Contains(text, "privacy:"):
+	case strings.HasPrefix(text, "{"):
+		text = strings.TrimSuffix(text, "}") + ", " + plain + "}"
+	default:
+		text += "\n" + plain
+	}
+	return l.write("job.yaml", "%s\n", text)
+}
+
 // command runs choir, as the operator unless the line names a context. ./ refers to the test's
 // directory. A command that blocks is interrupted after 30 seconds.
 func (l *life) command(line string) (out, messages string, ok bool) {

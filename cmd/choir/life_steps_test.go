@@ -141,7 +141,7 @@ func (l *life) jobName() string { return fmt.Sprint("j", l.taken[len(l.taken)-1]
 func (l *life) writeJob(name string, growth int, keys string) {
 	keys = fmt.Sprintf("schema: schema-%d.yaml\n%s", growth, keys)
 	l.tell("   %s", strings.ReplaceAll(keys, "\n", "; "))
-	l.write("job.yaml", "name: %s\nmodel: m\nseed: %d\nstudent_rows: 64\nstudent_epochs: 1\n%s\n", name,
+	l.writeJobFile("name: %s\nmodel: m\nseed: %d\nstudent_rows: 64\nstudent_epochs: 1\n%s\n", name,
 		l.rng.Uint32(), keys)
 }
 

@@ -103,7 +103,7 @@ func tellStory(t *testing.T, story func(*life)) {
 }
 
 func (l *life) submitSmall(name, keys string) {
-	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-0.yaml\nstudent_rows: 64\n"+
+	l.writeJobFile("name: %s\nmodel: m\nschema: schema-0.yaml\nstudent_rows: 64\n"+
 		"student_epochs: 1\narchitecture: {name: mlp, hidden: [2]}\nrounds: 1\n%s\n", name, keys)
 	l.choir("job submit ./job.yaml")
 	l.jobs[name] = lifeJob{recurs: strings.Contains(keys, "every")}

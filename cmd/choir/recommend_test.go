@@ -29,7 +29,7 @@ func inShops(t *testing.T, story func(l *life)) {
 func (l *life) train(keys string) (job string) {
 	job = fmt.Sprint("j", len(l.jobs))
 	l.tell("%s: %s", job, strings.ReplaceAll(keys, "\n", "; "))
-	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-%d.yaml\n%s\n", job, l.growth(), keys)
+	l.writeJobFile("name: %s\nmodel: m\nschema: schema-%d.yaml\n%s\n", job, l.growth(), keys)
 	l.choir("job submit ./job.yaml")
 	l.jobs[job] = lifeJob{growth: l.growth(), repeats: strings.Contains(keys, "repeats: true")}
 	l.settle()
@@ -104,7 +104,7 @@ func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
 			l.wantOrder()
 			l.choir("job stop %s", job)
 		}
-		l.write("job.yaml", "name: other\nschema: schema-%d.yaml\nstart: m@1\nrecommend: both\n%s",
+		l.writeJobFile("name: other\nschema: schema-%d.yaml\nstart: m@1\nrecommend: both\n%s",
 			l.growth(), itemNetwork(.02))
 		_, messages, _ := l.command("job submit ./job.yaml")
 		if !strings.Contains(messages, "a different architecture") {

@@ -29,7 +29,7 @@ func benchNode(b *testing.B, logs bool) (choir func(out io.Writer, args ...strin
 		"first.csv":  string(ordersFile(5000, "csv")),
 		"shops.yaml": "shops: [{name: north, file: first.csv}]",
 		"job.yaml": "{name: returned, schema: schema.yaml, minimum_cohort: 1, personalise: false, " +
-			"architecture: {name: trees}}",
+			"architecture: {name: trees}, privacy: {updates: plain}}",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			b.Fatal(err)

@@ -77,7 +77,7 @@ func TestLiveMetricIsThatOfTheScoredFile(t *testing.T) {
 	for name, vars := range map[string][]string{
 		"plain":  {"CENTRAL=promotion.*after the prediction"},
 		"orders": {"CENTRAL=promotion.*after the prediction", "FLAGS=--key none --group order_id"},
-		"masked": {"CENTRAL=No alerts", "MORE=privacy: {updates: masked}"},
+		"masked": {"CENTRAL=No alerts", "UPDATES=masked"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -6,3 +6,4 @@ schema: images.yaml
 start: fashion
 rounds: 3
 local: {epochs: 1, batch: 32, learning_rate: 0.002}
+privacy: {updates: plain} # secure aggregation needs a third node

@@ -5,7 +5,6 @@
 # See docs/reference/configuration.md for all keys.
 name: delivery
 schema: schema.yaml
-minimum_cohort: 2     # minimum number of updates that a round must aggregate
 architecture: {name: mlp, hidden: [64]}
 local: {epochs: 2, clip: 1} # without clipping, local training can diverge
 strategy: {name: scaffold}  # converges faster on non-IID data

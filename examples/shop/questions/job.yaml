@@ -5,7 +5,6 @@
 # See docs/reference/configuration.md for all keys.
 name: questions
 schema: schema.yaml
-minimum_cohort: 2     # minimum number of updates that a round must aggregate
 rounds: 30            # other settings are derived from the schema; see docs/reference/defaults.md
 release: best
 unsure: 0.3           # below this confidence the model abstains

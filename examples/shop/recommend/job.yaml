@@ -5,3 +5,4 @@
 # See docs/reference/configuration.md for all keys.
 name: recommend
 schema: schema.yaml
+privacy: {updates: masked} # a node trains only while its whole set of three to five is online

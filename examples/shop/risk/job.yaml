@@ -5,7 +5,6 @@
 # See docs/reference/configuration.md for all keys.
 name: risk
 schema: schema.yaml
-minimum_cohort: 2     # minimum number of updates that a round must aggregate
 architecture: {name: mlp, hidden: [32]}
 local: {epochs: 1, batch: 16}
 rounds: 30

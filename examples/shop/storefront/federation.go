@@ -61,7 +61,7 @@ func startFederation(
 // writeFederation writes the files that choir up reads.
 func writeFederation(dir string, seed uint64) error {
 	files := map[string]string{
-		"job.yaml":   "name: browse\nschema: schema.yaml\n",
+		"job.yaml":   "name: browse\nschema: schema.yaml\nprivacy: {updates: masked}\n",
 		"shops.yaml": "shops:\n",
 		"schema.yaml": strings.NewReplacer("$PRODUCTS", strings.Join(ids(catalogue), ", "),
 			"$COUNT", fmt.Sprint(len(catalogue))).Replace(schema),
