@@ -112,7 +112,7 @@ def train_and_ask(f: Federation, banking: Path, encoder: str, memory: str, rows:
         {"name": "intent", "kind": "category", "categories": sorted({r[1] for r in train}), "required": True},
     ]
     f.write("schema.yaml", {"name": "questions", "unit": "question", "label": "intent", "columns": columns})
-    f.write("job.yaml", {"name": "intent", "schema": "schema.yaml", "minimum_cohort": len(NODES)})
+    f.write("job.yaml", {"name": "intent", "schema": "schema.yaml", "privacy": {"updates": "plain"}})
     f.write("c1.yaml", {"name": "c1", "cluster": "bank", "address": free_address(), "dir": "c1"})
     f.start("coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key")
     f.run("cluster", "status", "-o", "json", until='"protocol":[4-9]')

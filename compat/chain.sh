@@ -131,6 +131,7 @@ Y
 
 train() {
   printf 'name: %s\nschema: questions.yaml\nminimum_cohort: 3\nrounds: 2\nwait: 2s\nkeep_models: 1\nstudent_rows: 300\n%b\n' "$1" "$2" >"$1.yaml"
+  grep -q '^privacy:' "$1.yaml" || echo 'privacy: {updates: plain}' >>"$1.yaml"
   operator job submit "$1.yaml" && operator job watch "$1"
 }
 configure() { printf 'name: %s\ndir: %s\nhttp: 127.0.0.1:%s\npoll: 1s\nqueries: exact\n' "$@" >"$(config "$1")"; }
@@ -155,7 +156,7 @@ make_fixture() {
   mkdir -m 700 chain/nodes east
   configure north north 14342; configure south south 14343; configure west west 14344; configure east node 14345
   begin up chain --address 127.0.0.1:14341
-  (cd chain && "$choir" invite east --like south --out ../east.invite)
+  (cd chain && "$choir" invite east --like south --out ../east.invite $("$choir" invite --help | grep -om1 -e --plain))
   begin join east.invite east.csv --zone Europe/Berlin
   local s m
   for s in "${shops[@]}"; do soon adapted "$s" returned 1; at "$s" data import "day2/$s.csv"; done

@@ -107,6 +107,7 @@ generate() {
 # train NAME LINE... submits a job, and waits for its end.
 train() {
   printf '%s\n' "name: $1" "${@:2}" >"$1.job.yaml"
+  grep -q '^privacy:' "$1.job.yaml" || echo 'privacy: {updates: plain}' >>"$1.job.yaml"
   operator job submit "$1.job.yaml" && operator job watch "$1" >/dev/null
 }
 

@@ -111,7 +111,8 @@ Y
 train() {
   printf 'name: %s\nschema: orders.yaml\nminimum_cohort: 3\nwait: 2s\nkeep_models: 1\n%b\n' \
     "$1" "$2" >"$1.yaml"
-  "$choir" job submit "$1.yaml"
+  grep -q '^privacy:' "$1.yaml" || echo 'privacy: {updates: plain}' >>"$1.yaml"
+  "$choir" job submit "$1.yaml" $("$choir" job submit --help | grep -om1 -e --unmask)
   "$choir" job watch "$1"
 }
 

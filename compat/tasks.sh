@@ -47,10 +47,14 @@ make_fixture() {
     [ "$j" != recommend ] || from=$here/recommend # a sequence model, which every release can train
     i=$((i + 1)); cp -r "$from" "$j"; rm -f "$j/README.md"
     printf 'name: %s\ndir: node\nhttp: 127.0.0.1:869%s\nhealth: 127.0.0.1:969%s\n' "$j" $i $i >"$j/node.yaml"
-    sed -i -E "s/^name: .*/name: $j/; s/^minimum_cohort.*/minimum_cohort: 1/; s/^rounds: [0-9]{2}.*/rounds: 3/" "$j/job.yaml"
+    sed -i -E "s/^name: .*/name: $j/; /^minimum_cohort/d; s/^rounds: [0-9]{2}.*/rounds: 3/" "$j/job.yaml"
     sed -i 's/buckets: 8192/buckets: 512/' "$j/schema.yaml"
-    printf 'where: job in [%s]\nkeep_models: 1\n' "$j" >>"$j/job.yaml"
+    printf 'where: job in [%s]\nkeep_models: 1\nminimum_cohort: 1\n' "$j" >>"$j/job.yaml"
     [ "$j" != private ] || sed -i 's/^local:.*/purpose: tests\nprivacy: {protect: example, epsilon: 3, sample_rate: 0.1}/' "$j/job.yaml"
+    # Only releases that mask by default need the key, and the oldest do not know it.
+    if [ "$j" != private ] && "$choir" invite --help 2>&1 | grep -q -e --plain; then
+      echo 'privacy: {updates: plain}' >>"$j/job.yaml"
+    fi
     "$choir" token create --label "job=$j" --out "$j/token"
     start node --join-file "$j/token" --config "$j/node.yaml"; ready node "$j/node.yaml"
     "$choir" data import --config "$j/node.yaml" --schema "$j/schema.yaml" "$j/sample.csv"

@@ -53,7 +53,7 @@ func TestShopExamples(t *testing.T) {
 	}
 }
 
-// example starts a coordinator and two nodes that each have half of an example's sample.
+// example starts a coordinator and three nodes that each have a third of an example's sample.
 func (s *site) example(name string) {
 	s.t.Helper()
 	files, err := filepath.Glob(filepath.Join("..", "examples", "shop", name, "*"))
@@ -74,8 +74,10 @@ func (s *site) example(name string) {
 		"--passphrase-file", "pass")
 	s.ready("c1")
 	header, rows, _ := strings.Cut(read(s.t, s.path("sample.csv")), "\n")
-	middle := strings.Index(rows[len(rows)/2:], "\n") + len(rows)/2 + 1
-	for node, part := range map[string]string{"n1": rows[:middle], "n2": rows[middle:]} {
+	lineAfter := func(at int) int { return at + strings.Index(rows[at:], "\n") + 1 }
+	second, third := lineAfter(len(rows)/3), lineAfter(2*len(rows)/3)
+	for node, part := range map[string]string{"n1": rows[:second], "n2": rows[second:third],
+		"n3": rows[third:]} {
 		s.enrol(node)
 		write(s.t, s.path(node+".csv"), header+"\n"+part)
 		s.choir("data", "import", "--config", node+".yaml", "--schema", "schema.yaml", node+".csv")

@@ -46,6 +46,7 @@ class Choir(System):
         Path("job.yaml").write_text(
             f"name: bench\nrounds: {rounds}\npublish: none\n{compression}"
             "architecture: {name: external, model: first.safetensors}\n"
+            "privacy: {updates: plain}\n"  # as in the other systems
         )
 
     def submit(self) -> None:

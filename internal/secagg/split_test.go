@@ -182,3 +182,31 @@ func TestGuardARegroupingExposesNoHiddenNode(t *testing.T) {
 		}
 	}
 }
+
+// Whichever members drop out, a sum with an outside node has at least three of them.
+func TestGuardLocalNodesHideNoOtherNode(t *testing.T) {
+	for _, c := range []struct{ local, outside, placed int }{
+		{3, 1, 3}, {3, 2, 3}, {2, 1, 0}, {2, 3, 5}, {3, 3, 6}, {4, 9, 13}, {40, 60, 100},
+	} {
+		s := Sets{Local: map[string]bool{}}
+		for i := range c.local {
+			s.Local[name(i)] = true
+		}
+		s.Plain = s.Local
+		for _, s.Whole = range []bool{true, false} {
+			roster, _, _ := s.Arrange("j", [32]byte{}, usual, make(fleet, c.local+c.outside).announce())
+			placed := 0
+			for _, g := range roster.Groups {
+				placed += len(g.Members)
+				outside := len(slices.DeleteFunc(slices.Clone(g.Members),
+					func(m Member) bool { return s.Local[m.Name] }))
+				if fewest := g.Threshold() - (len(g.Members) - outside); outside > 0 && fewest < 3 {
+					t.Errorf("%+v, whole %v: a sum may have only %d outside nodes", c, s.Whole, fewest)
+				}
+			}
+			if placed != c.placed {
+				t.Errorf("%+v, whole %v: %d nodes take part", c, s.Whole, placed)
+			}
+		}
+	}
+}

@@ -34,6 +34,8 @@ type Outlook struct {
 	// Such a node would be in a set with nodes that have already sent their values unmasked.
 	// Subtracting those values from the set's sum would reveal the node's own values.
 	Exposed []string
+	// BesideLocal is true if the exposed nodes cannot train either; see State.LocalAmongOthers.
+	BesideLocal bool
 
 	// Available is the number of nodes that can participate in the next round, and Needed is the
 	// number that the round requires. Both are 0 if no round is pending, for example between the
@@ -75,6 +77,10 @@ func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Out
 	newcomers, moved, exposed := withoutSet(s, j, all,
 		slices.Concat(o.Excluded, LeftOut(today, spec, all)))
 	o.Exposed = exposed
+	if local := s.LocalAmongOthers(); len(local) > 0 {
+		outside := slices.DeleteFunc(s.Eligible(spec), func(node string) bool { return local[node] })
+		o.BesideLocal = len(outside) < j.SmallestSet()
+	}
 	if j.Declared().NeedsSets() && len(j.Fixed) == 0 {
 		o.NoSet = whyNoSet(s, j, spec)
 	}

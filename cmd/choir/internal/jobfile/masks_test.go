@@ -109,10 +109,9 @@ func TestWhatMasksRefuse(t *testing.T) {
 }
 
 func TestNotesAboutMasks(t *testing.T) {
-	const could, dense = "let them see only sums", "masked updates cannot be sparse"
+	const dense = "masked updates cannot be sparse"
 	for keys, want := range map[string]string{
-		"": could, trees: could, "privacy: {updates: plain}": "", "robust: {rule: median}": "",
-		"canary: 10%": "", "compression: {sparse: true}": "", "minimum_cohort: 2": "", "goal: 2": "",
+		"": "", "privacy: {updates: plain}": "",
 		masked: dense, masked + "\n" + trees: "", masked + "\n" + boosted + exactHistograms: dense,
 		masked + "\narchitecture: {name: trees, depth: 2}": "",
 	} {

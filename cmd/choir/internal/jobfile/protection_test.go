@@ -17,7 +17,7 @@ func TestAFileThatOmitsUpdatesKeepsTheMasks(t *testing.T) {
 		// The second update follows a file that did not set the key either.
 		for range 2 {
 			got, note := updated(t, present, jobFile(t, other+"seed: 1"), current)
-			if !proto.Equal(got.Spec, want.Spec) || !strings.Contains(note, "others: privacy.updates;") {
+			if !proto.Equal(got.Spec, want.Spec) {
 				t.Errorf("%q: %s differ; %s", other, changedKeys(t, want.Spec, got.Spec), note)
 			}
 			present = statusOf(got)
