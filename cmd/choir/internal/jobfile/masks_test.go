@@ -82,8 +82,8 @@ func TestWhatMasksRefuse(t *testing.T) {
 	const deep = masked + "\narchitecture: {name: wide-deep}"
 	for keys, want := range map[string]string{
 		"privacy: {updates: secret}":                               "expected masked or plain",
-		"privacy: {hide_among: 3}":                                 "without updates: masked",
-		"privacy: {colluders: 0}":                                  "without updates: masked",
+		"privacy: {updates: plain, hide_among: 3}":                 "without updates: masked",
+		"privacy: {updates: plain, colluders: 0}":                  "without updates: masked",
 		"privacy: {updates: masked, hide_among: 1}":                "expected 2 to 64",
 		"privacy: {updates: masked, colluders: -1}":                "not a valid number of nodes",
 		"privacy: {updates: masked, hide_among: 60, colluders: 5}": "the maximum group size",

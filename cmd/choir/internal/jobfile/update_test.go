@@ -54,6 +54,11 @@ func changedKeys(t *testing.T, from, to *choirv1.JobSpec) string {
 	return strings.Join(keys, " ")
 }
 
+// namesOtherKeys reports whether an update's note names more than that the job stays plain.
+func namesOtherKeys(note string) bool {
+	return note != "" && !strings.Contains(note, "others: privacy.updates;")
+}
+
 // These edits give the job that choir job submit would make of the new file.
 func TestRemovedKeysAndDependentKeysGetTodaysDefaults(t *testing.T) {
 	const devices = "population: devices\nprivacy: {updates: plain}\n"
@@ -69,7 +74,8 @@ func TestRemovedKeysAndDependentKeysGetTodaysDefaults(t *testing.T) {
 				before, _, _ := submitted(t, files[0], current)
 				want, _, _ := submitted(t, files[1], current)
 				got, note := updated(t, statusOf(before), jobFile(t, files[1]), current)
-				if !proto.Equal(got.Spec, want.Spec) || got.FitDuration != want.FitDuration || note != "" {
+				if !proto.Equal(got.Spec, want.Spec) || got.FitDuration != want.FitDuration ||
+					namesOtherKeys(note) {
 					t.Errorf("from %q to %q: %s differ; %s", files[0], files[1],
 						changedKeys(t, want.Spec, got.Spec), note)
 				}
@@ -119,7 +125,7 @@ func TestAJobWithoutStoredKeysKeepsAndNamesItsValues(t *testing.T) {
 		got, note := updated(t, present, jobFile(t, c.now), current)
 		got.Spec.Protocol = 3 // coordinators treat all versions up to the floor as equal
 		if !proto.Equal(got.Spec, before.Spec) || got.FitDuration != before.FitDuration ||
-			!strings.Contains(note, c.named) || (note == "") != (c.named == "") {
+			!strings.Contains(note, c.named) || namesOtherKeys(note) != (c.named != "") {
 			t.Errorf("%+v: changed %s; %s", c, changedKeys(t, before.Spec, got.Spec), note)
 		}
 		got, _ = updated(t, present, jobFile(t, "seed: 1\n"+c.now), current)
