@@ -23,7 +23,8 @@ func checkMasks(s *state.State, req *choirv1.SubmitJobRequest, cmd *choirv1.Subm
 	if req.MaskedByDefault {
 		if err := rounds.CheckDefaultMasks(s, table, req.Spec); err != nil {
 			return rpc.WithReason(status.Errorf(codes.FailedPrecondition,
-				"submit job: new jobs are masked by default, but this one cannot be: %v", err), rpc.CannotMask)
+				"submit job: new jobs are masked by default, but this one cannot be: %v", err),
+				rpc.CannotMask)
 		}
 	}
 	if err := rounds.CheckUnmasking(s, table, req.Spec, nil); err != nil && !req.Unmask {
@@ -34,7 +35,8 @@ func checkMasks(s *state.State, req *choirv1.SubmitJobRequest, cmd *choirv1.Subm
 
 // unmaskingError converts an error of rounds.CheckUnmasking to a gRPC error.
 func unmaskingError(doing string, err error) error {
-	return rpc.WithReason(status.Errorf(codes.FailedPrecondition, "%s: %v", doing, err), rpc.Unmasks)
+	return rpc.WithReason(status.Errorf(codes.FailedPrecondition, "%s: %v", doing, err),
+		rpc.Unmasks)
 }
 
 // pauseUnconfirmed pauses the jobs of rounds.UnconfirmedJobs, because resuming them takes the
@@ -44,11 +46,13 @@ func (c *Coordinator) pauseUnconfirmed(ctx context.Context, jobs []string) (all 
 		_, err := operatorsService{Coordinator: c}.ControlJob(ctx,
 			&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause})
 		if err != nil {
-			all = append(all, advice.New("the plain updates of job ", name, " would undo this job's masks, ",
+			all = append(all, advice.New("the plain updates of job ", name,
+				" would undo this job's masks, ",
 				"and it could not be paused; run ", advice.Choir("job pause JOB", name)))
 			continue
 		}
-		all = append(all, advice.New("paused job ", name, " before its first round, because its plain ",
+		all = append(all, advice.New("paused job ", name,
+			" before its first round, because its plain ",
 			"updates would undo this job's masks; if the nodes' owners accept that, run ",
 			advice.Choir("job resume JOB --unmask", name)))
 	}

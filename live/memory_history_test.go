@@ -78,8 +78,8 @@ func TestMemoryOfHistory(t *testing.T) {
 		{"trees", "rounds: 12\narchitecture: {name: trees}"}} {
 		for _, schema := range []string{"raw", "history"} {
 			name := family[0] + "-" + schema
-			write(t, s.path("job.yaml"), fmt.Sprintf("name: %s\nschema: %s.yaml\nminimum_cohort: 1\n%s\n"+
-				"privacy: {updates: plain}\n",
+			write(t, s.path("job.yaml"), fmt.Sprintf("name: %s\nschema: %s.yaml\nminimum_cohort: "+
+				"1\n%s\nprivacy: {updates: plain}\n",
 				name, schema, family[1]))
 			s.choir("job", "submit", "job.yaml")
 			if p := s.start("watch", "job", "watch", name); p.wait(t, patience) != 0 {

@@ -67,8 +67,9 @@ func TestMemoryOfServedModels(t *testing.T) {
 	}{{"big", 5500, 0}, {"fit", 1200, 1}, {"fit", 1200, 2}} {
 		job := fmt.Sprint("job", i)
 		write(t, s.path("job.yaml"), fmt.Sprintf("name: %s\nmodel: %s\nschema: some/shop.yaml\n"+
-			"privacy: {updates: plain}\nrounds: 1\nminimum_cohort: 1\nseed: %d\nlocal: {learning_rate: 0.01}\n"+
-			"architecture: {name: mlp, hidden: [%d, %[4]d]}\n", job, c.model, i+1, c.width))
+			"privacy: {updates: plain}\nrounds: 1\nminimum_cohort: 1\nseed: %d\nlocal: "+
+			"{learning_rate: 0.01}\narchitecture: {name: mlp, hidden: [%d, %[4]d]}\n", job, c.model,
+			i+1, c.width))
 		s.choir("job", "submit", "job.yaml")
 		if p := s.start("watch", "job", "watch", job); p.wait(t, 5*time.Minute) != 0 {
 			t.Fatal(p.log)

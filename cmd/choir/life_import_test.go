@@ -173,7 +173,8 @@ func TestImportedModelTrainsOn(t *testing.T) {
 		for pattern, want := range map[string]string{"'*'": "leaves no layer to train",
 			"features.*": "matches no layer with parameters; the layers with parameters are " +
 				"standardise1, body.0,"} {
-			l.writeJobFile("name: no\nschema: schema-0.yaml\nstart: m\narchitecture: {frozen: [%s]}\n", pattern)
+			l.writeJobFile("name: no\nschema: schema-0.yaml\nstart: m\narchitecture: {frozen: [%s]}",
+				pattern)
 			if _, messages, ok := l.command("job submit ./job.yaml"); ok || !strings.Contains(messages, want) {
 				t.Errorf("frozen %s: %s, want %s", pattern, messages, want)
 			}

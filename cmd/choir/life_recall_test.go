@@ -232,7 +232,8 @@ func TestRecallAndJobs(t *testing.T) {
 			l.switchOff(s)
 			off = append(off, s)
 		}
-		l.writeJobFile("name: on\nmodel: m\nschema: schema-0.yaml\nstart: m@4\n%s\n", l.kind.good[0])
+		l.writeJobFile("name: on\nmodel: m\nschema: schema-0.yaml\nstart: m@4\n%s\n",
+			l.kind.good[0])
 		l.choir("job submit ./job.yaml")
 		time.Sleep(time.Second)
 		for _, r := range slices.Backward(l.releases[3:]) {

@@ -138,8 +138,8 @@ func (l *life) write(name, format string, args ...any) string {
 	return l.path(name)
 }
 
-// writeJobFile writes job.yaml. A job without privacy settings gets plain updates, which any number of
-// shops and every kind of model can have.
+// writeJobFile writes job.yaml. A job without privacy settings gets plain updates, which any number
+// of shops and every kind of model can have.
 func (l *life) writeJobFile(format string, args ...any) string {
 	const plain = "privacy: {updates: plain}"
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))

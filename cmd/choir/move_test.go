@@ -194,8 +194,8 @@ func TestRecurringPrivateJobContinuesAfterAMove(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
-		m.writeJobFile("{name: j, schema: visits.yaml, architecture: {name: logistic}, rounds: 2,\n" +
-			"  minimum_cohort: 1, every: 24h, window: 7d, validation: visits.csv,\n" +
+		m.writeJobFile("{name: j, schema: visits.yaml, architecture: {name: logistic}, rounds: " +
+			"2,\n  minimum_cohort: 1, every: 24h, window: 7d, validation: visits.csv,\n" +
 			"  privacy: {protect: example, epsilon: 3}}\n")
 		m.choir("job submit ./job.yaml")
 		time.Sleep(30 * time.Second)
@@ -334,8 +334,8 @@ func TestMovedRowsAreNotUnseenAndModelsStayBehind(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
-		m.writeJobFile("{name: j, schema: visits.yaml, architecture: {name: logistic}, rounds: 2,\n" +
-			"  minimum_cohort: 1}\n")
+		m.writeJobFile("{name: j, schema: visits.yaml, architecture: {name: logistic}, rounds: " +
+			"2,\n  minimum_cohort: 1}\n")
 		m.fillValidation(n1)
 		m.choir("job submit ./job.yaml")
 		time.Sleep(30 * time.Second)

@@ -115,8 +115,8 @@ func (c *candidate) exclusionReason(job Terms) string {
 		return fmt.Sprintf("the node's owner requires hide_among %d and colluders %d, and no group of "+
 			"at least %d nodes can include the node", t.HideAmong, t.Colluders, t.minGroupSize())
 	case c.besideLocal:
-		return fmt.Sprintf("nodes in the coordinator's own directory cannot hide the node's update; it "+
-			"needs a group with %d nodes from outside that directory", t.minGroupSize())
+		return fmt.Sprintf("nodes in the coordinator's own directory cannot hide the node's "+
+			"update; it needs a group with %d nodes from outside that directory", t.minGroupSize())
 	}
 	return fmt.Sprintf("too few nodes remain for a group of %d, and no other group can include "+
 		"the node",

@@ -30,8 +30,8 @@ type Sets struct {
 	//     own.
 	Plain map[string]bool
 	// Local holds the nodes of Plain that run in the coordinator's own directory. The coordinator
-	// could also subtract their updates. Nodes outside Plain therefore count them as colluders, which
-	// raises a group's threshold, so that the rule also holds after drop-outs.
+	// could also subtract their updates. Nodes outside Plain therefore count them as colluders,
+	// which raises a group's threshold, so that the rule also holds after drop-outs.
 	Local map[string]bool
 	// `Whole` is true if each group is a single fixed set. If it is false, a group can contain
 	// several fixed sets. Each node then sends two masked inputs: one for its group and one for its

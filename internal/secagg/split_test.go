@@ -194,14 +194,16 @@ func TestGuardLocalNodesHideNoOtherNode(t *testing.T) {
 		}
 		s.Plain = s.Local
 		for _, s.Whole = range []bool{true, false} {
-			roster, _, _ := s.Arrange("j", [32]byte{}, usual, make(fleet, c.local+c.outside).announce())
+			roster, _, _ := s.Arrange("j", [32]byte{}, usual, make(fleet,
+				c.local+c.outside).announce())
 			placed := 0
 			for _, g := range roster.Groups {
 				placed += len(g.Members)
 				outside := len(slices.DeleteFunc(slices.Clone(g.Members),
 					func(m Member) bool { return s.Local[m.Name] }))
 				if fewest := g.Threshold() - (len(g.Members) - outside); outside > 0 && fewest < 3 {
-					t.Errorf("%+v, whole %v: a sum may have only %d outside nodes", c, s.Whole, fewest)
+					t.Errorf("%+v, whole %v: a sum may have only %d outside nodes", c, s.Whole,
+						fewest)
 				}
 			}
 			if placed != c.placed {

@@ -53,10 +53,10 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		j.SmallestSet())
 	effect := ", so evaluations, statistics, counts and trees do not include their rows"
 	if o.BesideLocal {
-		effect = ", and not training, because only nodes from outside the coordinator's directory can " +
-			"hide them"
-		fix = fmt.Sprintf("invite nodes until %d have joined that have never trained without secure "+
-			"aggregation", j.SmallestSet())
+		effect = ", and not training, because only nodes from outside the coordinator's " +
+			"directory can hide them"
+		fix = fmt.Sprintf("invite nodes until %d have joined that have never trained without "+
+			"secure aggregation", j.SmallestSet())
 	}
 	a.addForJob(&choirv1.Concern{Kind: overview.Excluded, Model: model, Job: j.Name, Text: effect},
 		advice.New(fix), overview.Nodes(o.Exposed)+": not in any fixed set of ", o.Exposed...)

@@ -11,20 +11,24 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// CheckDefaultMasks returns an error if a new masked job on a table could not start, or if its masks
-// would hide nothing. A job whose file asks for masks may wait for nodes instead.
+// CheckDefaultMasks returns an error if a new masked job on a table could not start, or if its
+// masks would hide nothing. A job whose file asks for masks may wait for nodes instead.
 func CheckDefaultMasks(s *state.State, table string, spec *choirv1.JobSpec) error {
 	need := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())
 	eligible := len(s.Eligible(spec))
 	if max(eligible, int(spec.Parties)) < need {
 		return fmt.Errorf("secure aggregation needs %d nodes, but the job can invite only %s, and "+
-			"does not wait for enough others (see the job key parties)", need, format.Count(eligible, "node"))
+			"does not wait for enough others (see the job key parties)", need,
+			format.Count(eligible, "node"))
 	}
 	if plain := plainJobs(s, table); len(plain) > 0 {
-		return fmt.Errorf("job %s gets plain updates on the same rows, which coordinators could subtract "+
-			"from masked sums", plain[0].Name)
+		return fmt.Errorf("job %s gets plain updates on the same rows, which coordinators could "+
+			"subtract from masked sums", plain[0].Name)
 	}
-	if why := whyNoSet(s, &state.Job{Table: table}, spec); why != "" && int(spec.Parties) <= eligible {
+	if int(spec.Parties) > eligible { // the nodes that are still to come may form a set
+		return nil
+	}
+	if why := whyNoSet(s, &state.Job{Table: table}, spec); why != "" {
 		return errors.New(why)
 	}
 	return nil

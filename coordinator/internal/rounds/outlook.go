@@ -78,7 +78,8 @@ func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Out
 		slices.Concat(o.Excluded, LeftOut(today, spec, all)))
 	o.Exposed = exposed
 	if local := s.LocalAmongOthers(); len(local) > 0 {
-		outside := slices.DeleteFunc(s.Eligible(spec), func(node string) bool { return local[node] })
+		outside := slices.DeleteFunc(s.Eligible(spec),
+			func(node string) bool { return local[node] })
 		o.BesideLocal = len(outside) < j.SmallestSet()
 	}
 	if j.Declared().NeedsSets() && len(j.Fixed) == 0 {

@@ -126,7 +126,7 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 		local += ","
 	}
 	return fmt.Sprintf("secure aggregation needs either %d nodes that have trained unmasked before"+
-		"%s or %[1]d nodes that have never trained unmasked; the job has only %[3]d of the first kind "+
-		"and %d of the second",
+		"%s or %[1]d nodes that have never trained unmasked; the job has only %[3]d of the first "+
+		"kind and %d of the second",
 		smallest, local, len(seen), len(hidden))
 }

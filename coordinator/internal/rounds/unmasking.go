@@ -58,7 +58,9 @@ func UnconfirmedJobs(before, s *state.State, j *state.Job) (names []string) {
 		return nil
 	}
 	for _, o := range plainJobs(s, j.Table) {
-		unmasks := func(s *state.State) bool { return CheckUnmasking(s, o.Table, o.MustSpec(), nil) != nil }
+		unmasks := func(s *state.State) bool {
+			return CheckUnmasking(s, o.Table, o.MustSpec(), nil) != nil
+		}
 		if o.Shown() == state.JobQueued && unmasks(s) && !unmasks(before) {
 			names = append(names, o.Name)
 		}

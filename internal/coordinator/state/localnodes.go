@@ -33,7 +33,8 @@ func (s *State) LocalAmongOthers() map[string]bool {
 	return nil
 }
 
-// OrAreLocal returns a clause for a message about unmasked reporters, or "" if none of them is local.
+// OrAreLocal returns a clause for a message about unmasked reporters, or "" if none of them is
+// local.
 func (s *State) OrAreLocal() string {
 	if len(s.LocalAmongOthers()) == 0 {
 		return ""

@@ -106,8 +106,8 @@ func (u unavailableError) GRPCStatus() *status.Status {
 func (u unavailableError) Unwrap() []error { return u }
 
 // PlainHint says how to run a job that cannot have the default masks.
-const PlainHint = "to let the coordinators read each node's update, add this line to the job file: " +
-	"privacy: {updates: plain}"
+const PlainHint = "to let the coordinators read each node's update, add this line to the job " +
+	"file: privacy: {updates: plain}"
 
 // JobError adds a hint to a coordinator's error about a job.
 func JobError(name string, err error) error {

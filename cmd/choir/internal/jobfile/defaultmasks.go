@@ -11,14 +11,14 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A new job is masked unless its file sets privacy.updates, and a stored job keeps its setting. Only
-// the coordinators know whether a job is new, so Read leaves the key empty, and Submit and Replace
-// fill it in.
+// A new job is masked unless its file sets privacy.updates, and a stored job keeps its setting.
+// Only the coordinators know whether a job is new, so Read leaves the key empty, and Submit and
+// Replace fill it in.
 
 const updatesKey = "privacy.updates"
 
-// masksByDefault reports whether the default applies if the file becomes a new job. It does not apply
-// to private jobs, devices and experiments.
+// masksByDefault reports whether the default applies if the file becomes a new job. It does not
+// apply to private jobs, devices and experiments.
 func (s *Submission) masksByDefault() bool {
 	return !slices.Contains(s.Keys, updatesKey) && !s.file.Privacy.Protects() &&
 		!s.file.ForDevices() && !s.experiment
@@ -44,12 +44,13 @@ func (s *Submission) maskByDefault() error {
 	}
 	spec, err := masked.resolve()
 	if err != nil {
-		return usererr.WithHint(fmt.Errorf("new jobs are masked by default, but this one cannot be: %w",
-			err), "change that setting; or, "+client.PlainHint)
+		return usererr.WithHint(fmt.Errorf("new jobs are masked by default, but this one "+
+			"cannot be: %w", err), "change that setting; or, "+client.PlainHint)
 	}
 	if jobspec.Declare(spec).NeedsCompleteSets() {
 		return usererr.WithHint(fmt.Errorf("%s must set privacy.updates, because with secure "+
-			"aggregation, this kind of job learns only from complete sets of nodes", s.path), bothChoices)
+			"aggregation, this kind of job learns only from complete sets of nodes", s.path),
+			bothChoices)
 	}
 	spec.Start = s.Spec.Start // see inheritRelease
 	s.source = masked
@@ -60,11 +61,11 @@ func (s *Submission) maskByDefault() error {
 }
 
 const bothChoices = `add one of these lines to the job file:
-  privacy: {updates: masked}  # coordinators see only sums, but one offline node idles its set of 3 to 5
+  privacy: {updates: masked}  # coordinators see only sums, but an offline node idles its whole set
   privacy: {updates: plain}   # any nodes can train, but coordinators can read each node's update`
 
-// keepUpdates makes a file that omits privacy.updates keep the setting of the stored job, along with
-// the defaults that depend on it. It returns that key if a new job would get another value.
+// keepUpdates makes a file that omits privacy.updates keep the setting of the stored job, along
+// with the defaults that depend on it. It returns that key if a new job would get another value.
 func (s *Submission) keepUpdates(stored job.Description) (kept []string) {
 	if slices.Contains(s.Keys, updatesKey) {
 		return nil

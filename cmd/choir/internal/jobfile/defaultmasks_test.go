@@ -42,7 +42,8 @@ func TestTheDefaultLeavesOtherJobsUnchanged(t *testing.T) {
 		}
 	}
 	experiment := written(t, "x.yaml", "name: x\nseeds: [1]\nrounds: 2\n")
-	s, err := Read(experiment, Overrides{Schema: strings.Replace(jobFile(t, ""), "job.yaml", "toy.yaml", 1)},
+	s, err := Read(experiment, Overrides{Schema: strings.Replace(jobFile(t, ""), "job.yaml",
+		"toy.yaml", 1)},
 		io.Discard)
 	if err != nil {
 		t.Fatal(err)

@@ -45,8 +45,8 @@ every: 24h
 		text = append(text, "# Secure aggregation. Invited nodes refuse jobs without it.\n"+
 			"privacy: {updates: masked}\n"...)
 	} else {
-		text = append(text, "# No secure aggregation: the coordinators can read each party's update.\n"+
-			"privacy: {updates: plain}\n"...)
+		text = append(text, "# No secure aggregation: the coordinators can read each party's "+
+			"update.\nprivacy: {updates: plain}\n"...)
 	}
 	if j.schema.Problem() == schemas.Texts {
 		text = append(text, "# Write this file with python3 -m choir.language BASE --save FILE.\n"+

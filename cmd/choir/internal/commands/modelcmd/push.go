@@ -33,8 +33,8 @@ import (
 // variant of an imported model.
 const defaultImportPrune cli.Percent = 50
 
-const plainPushHint = "pass public rows with --validation FILE, so that nodes do not evaluate the " +
-	"model; or, to let the coordinators read each node's evaluation, add --plain"
+const plainPushHint = "pass public rows with --validation FILE, so that nodes do not evaluate " +
+	"the model; or, to let the coordinators read each node's evaluation, add --plain"
 
 // pushCommand is `choir model push`.
 type pushCommand struct {
@@ -66,7 +66,8 @@ finish. The audit log records the operator. A model is held, and the command fai
 worse than the served release or the baseline, or cannot be compared; see choir model release.
 
 If the policy requires approval, the job waits until an officer runs choir job approve. Without
---validation, nodes evaluate the model and mask their results. If they cannot, the push needs --plain.
+--validation, nodes evaluate the model and mask their results. If they cannot, the push needs
+--plain.
 
 An .onnx, XGBoost or LightGBM file is converted to choir's own layers or trees; see
 docs/how-to/import-models.md. An ONNX graph receives the schema's raw values, by name or in column
@@ -121,8 +122,8 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	byDefault := c.Validation == "" && !p.Masks.On && !c.Plain && !c.Unmask
 	if byDefault && c.Canary > 0 {
-		return usererr.WithHint(errors.New("nodes mask their evaluations by default, but a masked job "+
-			"cannot have a canary"), plainPushHint)
+		return usererr.WithHint(errors.New("nodes mask their evaluations by default, but a masked "+
+			"job cannot have a canary"), plainPushHint)
 	} else if byDefault {
 		p.Masks = mechanism.MasksOf(mechanism.Privacy{Updates: mechanism.Masked})
 	}

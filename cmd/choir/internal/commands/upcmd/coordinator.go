@@ -222,13 +222,14 @@ func addressesOf(s *choirv1.StatusReply) (addresses []string) {
 	return addresses
 }
 
-// newToken creates a join token for one node. It also tells the coordinators which nodes run in this
-// directory.
+// newToken creates a join token for one node. It also tells the coordinators which nodes run in
+// this directory.
 func newToken(
 	ctx context.Context, f *client.Federation, life time.Duration, labels map[string]string,
 	localNodes ...string,
 ) (string, error) {
 	reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{Labels: labels,
-		LifetimeMs: uint64(life.Milliseconds()), Role: string(seal.RoleNode), LocalNodes: localNodes})
+		LifetimeMs: uint64(life.Milliseconds()), Role: string(seal.RoleNode),
+		LocalNodes: localNodes})
 	return reply.GetToken(), client.Explain(err)
 }

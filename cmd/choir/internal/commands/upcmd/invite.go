@@ -226,9 +226,10 @@ func (c *InviteCommand) newInvitation(
 	}
 	inv = invitation{Name: c.Name, invitedJob: jobs[0], MoreJobs: jobs[1:]}
 	if weakened := inv.weakenedJob(); weakened != "" && c.Job == nil {
-		return inv, nil, usererr.WithHint(fmt.Errorf("another job lacks the protection of job %s, so "+
-			"the node's policy could not require it", weakened), "invite the node only for that job "+
-			"with --job "+weakened+", or name every job with --job to accept the weaker policy")
+		return inv, nil, usererr.WithHint(fmt.Errorf("another job lacks the protection of job %s, "+
+			"so the node's policy could not require it", weakened), "invite the node only for "+
+			"that job with --job "+weakened+", or name every job with --job to accept "+
+			"the weaker policy")
 	}
 	return inv, specs, nil
 }

@@ -13,13 +13,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// checkPlain refuses to invite a new machine to a job with unprotected updates, unless --plain is set.
+// checkPlain refuses to invite a new machine to a job with unprotected updates, unless --plain is
+// set.
 func (c *InviteCommand) checkPlain(jobs []*choirv1.JobSpec) error {
 	for _, spec := range jobs {
 		if d := jobspec.Declare(spec); !d.Guarded() && !d.Devices && !c.Plain {
-			return usererr.WithHint(fmt.Errorf("job %s has plain updates, so the coordinators could read "+
-				"each update of %s", spec.Name, c.Name), "if its owner accepts that, add --plain; or first "+
-				"switch the job to privacy: {updates: masked}; see docs/explanation/secure-aggregation.md")
+			return usererr.WithHint(fmt.Errorf("job %s has plain updates, so the coordinators "+
+				"could read each update of %s", spec.Name, c.Name), "if its owner accepts that, "+
+				"add --plain; or first switch the job to privacy: {updates: masked}; see "+
+				"docs/explanation/secure-aggregation.md")
 		}
 	}
 	return nil
@@ -45,16 +47,17 @@ func (c *InviteCommand) noteMasks(
 			}
 		}
 		if missing > 0 {
-			fmt.Fprintf(w, "choir: note: job %s is masked, so %s from outside the coordinator's directory "+
-				"must join before %s trains\n", spec.Name, format.Count(missing, "more node"), c.Name)
+			fmt.Fprintf(w, "choir: note: job %s is masked, so %s from outside the coordinator's "+
+				"directory must join before %s trains\n", spec.Name, format.Count(missing,
+				"more node"), c.Name)
 		} else {
 			fmt.Fprintf(w, "choir: note: job %s is masked, and has enough nodes from outside the "+
 				"coordinator's directory to hide %s\n", spec.Name, c.Name)
 		}
 	}
 	if masked {
-		fmt.Fprintln(w, "choir: note: tokens and directories prove nothing about owners; masks hide a "+
-			"node only among nodes that the coordinators' operator does not control")
+		fmt.Fprintln(w, "choir: note: tokens and directories prove nothing about owners; masks "+
+			"hide a node only among nodes that the coordinators' operator does not control")
 	}
 }
 
@@ -63,5 +66,6 @@ func (d *deployment) localNodes() []string {
 	if d == nil {
 		return nil
 	}
-	return slices.DeleteFunc(d.shopNames(), func(name string) bool { return !d.state.hasTable(name) })
+	return slices.DeleteFunc(d.shopNames(),
+		func(name string) bool { return !d.state.hasTable(name) })
 }
