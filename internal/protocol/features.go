@@ -257,4 +257,6 @@ const (
 	Differences Feature = V7
 	// AlertCodes lets masked nodes report their alerts as codes, and end a table's silence.
 	AlertCodes Feature = V7
+	// LocalNodes records the nodes in a coordinator's own directory, which hide no other node.
+	LocalNodes Feature = V7
 )

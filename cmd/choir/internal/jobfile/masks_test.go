@@ -82,8 +82,8 @@ func TestWhatMasksRefuse(t *testing.T) {
 	const deep = masked + "\narchitecture: {name: wide-deep}"
 	for keys, want := range map[string]string{
 		"privacy: {updates: secret}":                               "expected masked or plain",
-		"privacy: {hide_among: 3}":                                 "without updates: masked",
-		"privacy: {colluders: 0}":                                  "without updates: masked",
+		"privacy: {updates: plain, hide_among: 3}":                 "without updates: masked",
+		"privacy: {updates: plain, colluders: 0}":                  "without updates: masked",
 		"privacy: {updates: masked, hide_among: 1}":                "expected 2 to 64",
 		"privacy: {updates: masked, colluders: -1}":                "not a valid number of nodes",
 		"privacy: {updates: masked, hide_among: 60, colluders: 5}": "the maximum group size",
@@ -109,10 +109,9 @@ func TestWhatMasksRefuse(t *testing.T) {
 }
 
 func TestNotesAboutMasks(t *testing.T) {
-	const could, dense = "let them see only sums", "masked updates cannot be sparse"
+	const dense = "masked updates cannot be sparse"
 	for keys, want := range map[string]string{
-		"": could, trees: could, "privacy: {updates: plain}": "", "robust: {rule: median}": "",
-		"canary: 10%": "", "compression: {sparse: true}": "", "minimum_cohort: 2": "", "goal: 2": "",
+		"": "", "privacy: {updates: plain}": "",
 		masked: dense, masked + "\n" + trees: "", masked + "\n" + boosted + exactHistograms: dense,
 		masked + "\narchitecture: {name: trees, depth: 2}": "",
 	} {
