@@ -21,7 +21,11 @@ type chain struct {
 	parties map[string]*lifeShop
 }
 
-var chainJobs = []string{"baskets", "net", "trees"}
+var (
+	chainJobs = []string{"baskets", "net", "trees"}
+	// setJobs need complete fixed sets for a release.
+	setJobs = []string{"baskets", "trees"}
+)
 
 const chainEvery = 5 * time.Minute
 
@@ -45,7 +49,7 @@ func withChain(t *testing.T, parties int, story func(*chain)) {
 			c.choir("job submit ./job.yaml")
 		}
 		time.Sleep(time.Minute)
-		c.wantAlert("")
+		c.wantNoAlert()
 		story(c)
 	})
 }
@@ -74,20 +78,29 @@ func (c *chain) leave(name string) {
 	c.choir("cluster revoke %s --yes", name)
 }
 
-// wantAlert expects one alert for all jobs, or none if kind is empty. It ignores model quality.
-func (c *chain) wantAlert(kind string, texts ...string) {
-	type alert struct {
-		Kind, Text, Cure string
-		Jobs             []string
-	}
-	var status struct{ Concerns []alert }
+type chainAlert struct {
+	Kind, Text, Cure string
+	Jobs             []string
+}
+
+// alerts returns the alerts that are not about model quality.
+func (c *chain) alerts() []chainAlert {
+	var status struct{ Concerns []chainAlert }
 	c.must(json.Unmarshal([]byte(c.choir("status -o json")), &status))
-	got := slices.DeleteFunc(status.Concerns, func(a alert) bool { return a.Kind == "baseline" })
-	if kind == "" && len(got) == 0 {
-		return
+	return slices.DeleteFunc(status.Concerns, func(a chainAlert) bool { return a.Kind == "baseline" })
+}
+
+func (c *chain) wantNoAlert() {
+	if got := c.alerts(); len(got) > 0 {
+		c.failf(ruleWorks, "alerts %+v, want none", got)
 	}
-	if len(got) != 1 || got[0].Kind != kind || !slices.Equal(got[0].Jobs, chainJobs) {
-		c.failf(ruleWorks, "alerts %+v, want %q with %q", got, kind, texts)
+}
+
+// wantAlert expects a single alert for all the given jobs.
+func (c *chain) wantAlert(kind string, jobs []string, texts ...string) {
+	got := c.alerts()
+	if len(got) != 1 || got[0].Kind != kind || !slices.Equal(got[0].Jobs, jobs) {
+		c.failf(ruleWorks, "alerts %+v, want %q for %v with %q", got, kind, jobs, texts)
 	}
 	c.says(got[0].Text+" → "+got[0].Cure, texts...)
 }
@@ -120,8 +133,8 @@ func (c *chain) wantRuns(nodes string, unchanged ...string) {
 		case *audit.RoundOpened:
 			cohorts[r.Job] = r.Cohort
 		case *audit.GroupsFixed:
-			if r.Whole && cohorts[r.Job] != nil {
-				sets[r.Job] = slices.SortedFunc(slices.Values(r.Members(cohorts[r.Job])), slices.Compare)
+			if r.InSets && cohorts[r.Job] != nil {
+				sets[r.Job] = fixedSets(r, cohorts[r.Job])
 			}
 		case *audit.Released:
 			released[r.Job] = true
@@ -134,13 +147,35 @@ func (c *chain) wantRuns(nodes string, unchanged ...string) {
 			c.failf(ruleWorks, "sets %v, releases %v:\n%s", sets, released, c.choir("job show %s", job))
 		}
 	}
-	c.wantAlert("")
+	c.wantNoAlert()
 	c.regroup(true, 0, "no job needs regrouping")
 }
 
+// fixedSets returns the members of each fixed set in a round, in sorted order.
+func fixedSets(r *audit.GroupsFixed, cohort []string) [][]string {
+	sets := r.Members(cohort)
+	if !r.Whole {
+		groups := sets
+		sets = nil
+		for g, masks := range r.Sets {
+			for _, mask := range masks {
+				var set []string
+				for i, node := range groups[g] {
+					if mask>>i&1 == 1 {
+						set = append(set, node)
+					}
+				}
+				sets = append(sets, set)
+			}
+		}
+	}
+	return slices.SortedFunc(slices.Values(sets), slices.Compare)
+}
+
+// attempts counts the rounds that the jobs of setJobs have opened.
 func (c *chain) attempts() (n int) {
 	for _, r := range c.records() {
-		if _, ok := r.(*audit.RoundOpened); ok {
+		if r, ok := r.(*audit.RoundOpened); ok && slices.Contains(setJobs, r.Job) {
 			n++
 		}
 	}
@@ -151,13 +186,13 @@ func TestMembershipAPartyJoins(t *testing.T) {
 	tier.Long.Require(t)
 	withChain(t, 6, func(c *chain) {
 		c.join("n7")
-		c.wantAlert("excluded", "node n7: not in any fixed set", "→ run choir job regroup --all")
+		c.wantAlert("excluded", setJobs, "node n7: not in any fixed set", "→ run choir job regroup --all")
 		c.choir("credential request officer --name eve --out ./eve.csr --context ./eve")
 		c.choir("credential create officer --request ./eve.csr --out ./eve.crt %s", lifeRoot)
 		c.choir("credential install ./eve.crt --context ./eve --from ./ops")
 		c.choir("job approve net --context ./eve")
 		c.regroup(true, 3, "jobs baskets, net, trees", "n7", "cancels the approval of job net;")
-		c.wantAlert("")
+		c.wantNoAlert()
 		c.regroup(true, 0, "no job needs regrouping")
 		c.wantRuns("n1 n2 n3 n4 n5 n6 n7")
 	})
@@ -168,7 +203,7 @@ func TestMembershipOneOfFourLeaves(t *testing.T) {
 	withChain(t, 4, func(c *chain) {
 		c.leave("n4")
 		time.Sleep(chainEvery)
-		c.wantAlert("stalled", "node n4: left", "→ run choir job regroup --all")
+		c.wantAlert("stalled", chainJobs, "node n4: left", "→ run choir job regroup --all")
 		c.choir("job regroup net --yes") // as if --all had been interrupted
 		c.regroup(true, 2, "jobs baskets, trees", "n4")
 		c.wantRuns("n1 n2 n3")
@@ -180,11 +215,12 @@ func TestMembershipOneOfThreeLeaves(t *testing.T) {
 	withChain(t, 3, func(c *chain) {
 		c.leave("n3")
 		time.Sleep(chainEvery)
-		c.wantAlert("stalled", "cannot help: invite another party")
-		c.says(c.choir("job show net"), "another party")
+		c.says(fmt.Sprint(c.alerts()), "cannot help: invite another party", "net cannot start a round")
+		c.says(c.choir("job show trees"), "another party")
 		c.regroup(false, 0, "invite another party")
 		c.join("n4")
-		c.wantAlert("stalled", "n3", "n4", "→ run choir job regroup --all")
+		time.Sleep(chainEvery + time.Minute) // a run may have started before n4 had validation rows
+		c.wantAlert("stalled", chainJobs, "n3", "n4", "→ run choir job regroup --all")
 		c.regroup(true, 3)
 		c.wantRuns("n1 n2 n4")
 	})
@@ -198,7 +234,7 @@ func TestMembershipOneLeavesAndOneIsRestored(t *testing.T) {
 		c.leave("n4")
 		c.on(c.machine("n5"), true, "", "data restore ./backup")
 		time.Sleep(chainEvery)
-		c.wantAlert("stalled", "n4", "n5", "→ run choir cluster revoke n3")
+		c.wantAlert("stalled", chainJobs, "n4", "n5", "→ run choir cluster revoke n3")
 		c.regroup(false, 0, "choir cluster revoke n3")
 		c.choir("cluster revoke n3 --yes")
 		c.regroup(true, 3, "(n3, n4): left", "n5")
@@ -238,14 +274,14 @@ func TestMembershipAnAbsenceInMidRun(t *testing.T) {
 		}
 		c.parties["n4"].stop()
 		time.Sleep(2 * chainEvery)
-		c.says(c.choir("job show net"), "further rounds could not be evaluated")
-		c.wantAlert("stalled", "→ start n4")
+		c.says(c.choir("job show net"), "published as release 4")
+		c.wantAlert("stalled", setJobs, "→ start n4")
 		c.regroup(false, 0, "start n4")
 		before := c.attempts()
 		c.shops = shops(c.parties["n1"], c.parties["n2"], c.parties["n3"])
 		c.skip(5)
 		time.Sleep(2 * time.Minute)
-		c.wantAlert("stalled", "→ start n4")
+		c.wantAlert("stalled", setJobs, "→ start n4")
 		if got := c.attempts() - before; got > 0 {
 			c.failf(ruleWorks, "%d attempts during the absence", got)
 		}
@@ -309,12 +345,12 @@ func TestMembershipStalePinsRaiseOneSteadyAlert(t *testing.T) {
 		c.regroup(true, 3)
 		time.Sleep(time.Minute)
 		for range 40 {
-			c.wantAlert("stalled", "pinned each other → ask the owners to correct their peers files")
+			c.wantAlert("stalled", chainJobs, "pinned each other → ask the owners to correct their peers files")
 			time.Sleep(15 * time.Second)
 		}
 		c.write("peers", "%s", n1.fingerprint+n2.fingerprint+n4.fingerprint)
 		time.Sleep(2 * chainEvery)
-		c.wantAlert("")
+		c.wantNoAlert()
 	})
 }
 

@@ -125,7 +125,7 @@ func TestMoveOfARevokedNodeNeedsARegroupingAndNewPins(t *testing.T) {
 			m.failf(ruleWorks, "the successor has the place of a revoked node")
 		}
 		m.write("peers", "%s", m.status(moved).Fingerprint+"\n"+all[1].fingerprint+all[2].fingerprint)
-		m.wantReleases(moved, 0)
+		m.wantReleases(moved, 1) // the network needs no complete set
 		alerts, _, _ := m.command("status -o json")
 		m.wantText(alerts, "choir job regroup --all")
 		m.choir("job regroup --all --yes")

@@ -9,6 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 
@@ -30,7 +31,6 @@ var untaggedDefaults = []string{
 	"robust.rule",
 	"robust.bucket",
 	"compression.rounding",
-	"privacy.updates",
 	"privacy.noise",
 	"privacy.cipher",
 	"minimum_validation_rows",
@@ -49,6 +49,8 @@ func (d *Description) formatSetting(key, usual string, v reflect.Value) string {
 	switch applies := d.defaultOf(key, usual); {
 	case !v.IsZero():
 		return formatValue(v.Interface())
+	case key == "privacy.updates": // a specification stores plain as the empty value
+		return mechanism.Plain
 	case applies == setting.NoDefault:
 		return "none"
 	case applies != "":

@@ -43,7 +43,8 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 	found.offerRevoking(". To continue without the node, run ")
 	a.addNodeProblems(found)
 	a.addNodeProblems(outdated)
-	if len(o.Exposed) == 0 {
+	trainAndVote := j.Declared().Differences && !o.BesideLocal
+	if len(o.Exposed) == 0 || trainAndVote {
 		return
 	}
 	fix := fmt.Sprintf("add nodes until there are %d nodes that have never trained "+

@@ -115,7 +115,7 @@ const maxFutileRounds = 3
 // another round can show that the nodes evaluate again, so the job waits for its retry.
 func (rs *Rounds) checkFutile(j *state.Job, spec *choirv1.JobSpec) (err error) {
 	if spec.EveryMs == 0 || spec.Patience == 0 || j.Served.IsZero() || j.Active() != nil ||
-		len(j.RequiredSets()) == 0 || !j.Declared().NodesEvaluate {
+		len(j.Fixed) == 0 || !j.Declared().NodesEvaluate {
 		return nil
 	}
 	rs.reports.edit(j.Name, func(r *stepReport) {

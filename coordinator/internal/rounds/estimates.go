@@ -2,6 +2,7 @@ package rounds
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -34,6 +35,29 @@ func (rs *Rounds) estimates(
 		round.Stats = m.Statistics
 	}
 	return p.forRound(r).Differences(r.Kind, len(r.Candidates)).Estimate(all.sum.Differences, round), nil
+}
+
+// explainEstimate records in the job's status which nodes leave a round of differences with too few
+// validation rows for an estimate.
+func (u *unmasking) explainEstimate() {
+	u.reports.edit(u.job, func(r *stepReport) {
+		if r.silenced {
+			r.Evaluations = ""
+		}
+		without, able := u.byValidationRows(r.validates)
+		r.silenced = u.declared.NodesEvaluate && len(without) > 0 &&
+			int64(len(able)) < u.declared.LeastEvaluated
+		if r.silenced {
+			r.Evaluations = fmt.Sprintf("round %d has no evaluation because it needs %d nodes with validation "+
+				"rows, but %s sent no evaluation; import validation rows on those nodes", u.round.Number,
+				u.declared.LeastEvaluated, firstNames(without))
+		}
+		if r.silenced && u.spec.Goal == 0 {
+			r.futile++
+		} else {
+			r.futile = 0
+		}
+	})
 }
 
 // fewestNodes returns the number of nodes without which a job opens no round. Other masked jobs wait for a

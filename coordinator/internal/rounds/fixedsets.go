@@ -69,7 +69,7 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 	m.reports.edit(m.job, func(r *stepReport) {
 		r.validates = map[string]bool{}
 		for _, n := range nodes {
-			r.validates[n.Name] = n.Validates
+			r.validates[n.Name] = n.Validates || m.declared.Differences && n.Evaluated
 		}
 	})
 	return k

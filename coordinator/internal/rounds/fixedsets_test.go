@@ -1,12 +1,14 @@
 package rounds
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/fedavg"
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
 
@@ -45,6 +47,25 @@ func TestTrainingWaitsOnlyIfNoSetIsComplete(t *testing.T) {
 			nodes := l.selection(l.Replica.State(), &j, spec, key, all, time.Hour)
 			if nodes.enough(spec, time.Hour) == c.waits {
 				t.Errorf("%s: %+v", name, nodes)
+			}
+		}
+	})
+}
+
+// The sum of a set with the newcomer, minus the members' unmasked reports, would reveal the newcomer.
+func TestANewcomerAmongPlainReportersNeedsMoreNewcomers(t *testing.T) {
+	withLeader(t, "a b c d", func(t *testing.T, l *testLeader) {
+		spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: mechanism.Masked}})
+		spec.MinimumCohort = 3
+		l.submit(spec)
+		s := *l.Replica.State()
+		j := *l.job()
+		j.Fixed = [][]string{{"a", "b", "c"}}
+		s.Tables = map[string]state.TableReports{j.Table: {Plain: j.Fixed[0]}}
+		notes := fmt.Sprint(WithoutSet(&s, &j, presence.Statuses{"d": {Protocol: protocol.Current}}, nil))
+		for _, want := range []string{"no fixed set contains d", "3 nodes that have sent no unmasked reports"} {
+			if !strings.Contains(notes, want) {
+				t.Errorf("the notes lack %q: %s", want, notes)
 			}
 		}
 	})

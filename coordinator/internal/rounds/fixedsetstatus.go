@@ -34,10 +34,18 @@ func (u *unmasking) explainSets() {
 // rulesOutRelease reports whether the cause of a missing evaluation also affects the final one,
 // which needs every member of a set to take part, but not to have validation rows.
 func (u *unmasking) rulesOutRelease(validates map[string]bool) bool {
-	mayValidate := func(node string) bool { has, known := validates[node]; return has || !known }
-	_, able := partition(slices.Clone(u.round.Cohort), mayValidate)
+	_, able := u.byValidationRows(validates)
 	return u.spec.Goal == 0 && (int64(len(able)) < u.declared.LeastEvaluated ||
 		slices.ContainsFunc(u.withheld, func(node string) bool { return validates[node] }))
+}
+
+// byValidationRows splits the round's cohort into the nodes that have announced no validation rows, and
+// the others.
+func (u *unmasking) byValidationRows(validates map[string]bool) (without, able []string) {
+	return partition(slices.Clone(u.round.Cohort), func(node string) bool {
+		has, known := validates[node]
+		return has || !known
+	})
 }
 
 // whyUnevaluated explains why a round's fixed sets produced no evaluation, and names the nodes

@@ -94,7 +94,9 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 		}
 		return nil, m.tooFewError(ctx, have+brokenClause(m.Replica.State().Jobs[m.job])+m.missingClause())
 	}
-	if r.Masks.Apart() && !m.declared.Differences {
+	if r.Masks.Apart() && m.declared.Differences {
+		u.explainEstimate()
+	} else if r.Masks.Apart() {
 		u.explainSets()
 	}
 	// Groups are unmasked in parallel and finish in any order, so sort their evaluations by group.

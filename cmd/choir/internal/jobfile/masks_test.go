@@ -126,10 +126,10 @@ func TestNotesAboutMasks(t *testing.T) {
 	s, _, _ := submitted(t,
 		masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
 		current)
-	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB per round instead of 91.2 kB") {
+	if note := s.MasksNote(); !strings.Contains(note, "about 137 kB per round instead of 91.2 kB") {
 		t.Errorf("at 8 bits: %q", note)
 	}
-	notes := map[string]string{"fedavg": "about 121 kB", "fedsgd": "does not quantise updates"}
+	notes := map[string]string{"fedavg": "about 114 kB", "fedsgd": "does not quantise updates"}
 	for strategy, want := range notes {
 		s, _, _ = submitted(t, masked+"\ncompression: {codec: adaptive}\nstrategy: {name: "+strategy+
 			"}\narchitecture: {name: mlp, hidden: [300, 300]}\n", current)

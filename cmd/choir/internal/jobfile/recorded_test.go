@@ -46,6 +46,8 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 		}
 		s, _, _ := submitted(t, keys, c.to)
 		s.Spec.Personalise, s.Spec.GateAnswers = false, false
+		differences := s.Spec.Differences
+		s.Spec.Differences = false
 		s.Spec.Protocol = 3
 		if c.keys == sections {
 			s.Spec.Protocol = 0
@@ -54,6 +56,7 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 		if got := fmt.Sprintf("%.6x", sha256.Sum256(b)); err != nil || got != c.want {
 			t.Errorf("case %d: digest %s, want %s: %v\n%v", i, got, c.want, err, s.Spec)
 		}
+		s.Spec.Differences = differences
 		update, err := Read(jobFile(t, c.keys), Overrides{}, io.Discard)
 		if err == nil {
 			err = update.resolveUpdate(t.Context(), c.to, &choirv1.JobStatus{Spec: s.Spec}, io.Discard)

@@ -5,6 +5,7 @@ import (
 
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/difference"
 	"choir.example/internal/job"
 	"choir.example/internal/present/names"
 )
@@ -84,6 +85,8 @@ func (j jobPlan) describeProtection() string {
 			"could subtract\nits own update from the sum and learn the other's.\n" + plain
 	case j.plain:
 		return "The job does not use secure aggregation, because of --plain.\n" + plain
+	case difference.Supports(j.schema):
+		return masked + "Each release needs three parties online, and at least half of them all."
 	case j.parties <= maxSingleSet:
 		return masked + "With up to five parties, each release needs all of them to be online."
 	}
