@@ -84,7 +84,8 @@ func (a *assessor) addCode(x alerts.Alert, nodes []string) {
 	if v := a.views[x.Model]; v != nil {
 		c.Job = v.Job
 		// Without figures, a drop counts as the fleet's if most nodes report it.
-		c.Critical = c.Critical || x.Code == overview.Quality && 2*len(nodes) > int(v.Due)
+		fleetWide := 2*len(nodes) > int(v.Due)
+		c.Critical = c.Critical || x.Code == overview.Quality && fleetWide
 		pooled := func(f *finding) bool {
 			return f.Kind == c.Kind && f.Model == c.Model && len(f.nodes) == 0
 		}
@@ -94,6 +95,8 @@ func (a *assessor) addCode(x alerts.Alert, nodes []string) {
 			c.Critical = c.Critical || f.Critical
 			fix = advice.New(f.Fix, "; ", fix)
 			a.findings = slices.Delete(a.findings, i, i+1)
+		} else if x.Code == overview.Baseline && !x.Critical && !fleetWide {
+			return // a small node alone cannot show a clear lead, even for a good model
 		}
 	}
 	a.add(c, fix, nodes...)

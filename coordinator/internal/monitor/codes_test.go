@@ -24,17 +24,34 @@ func sendCode(code, subject string, nodes []Node) {
 func TestEveryCodeRaisesAnAlertThatNamesTheNode(t *testing.T) {
 	want := map[string]string{"import": "warning import", "labels": "warning labels",
 		"history": "warning history", "late_input": "critical late_input", "drift": "warning drift",
-		"quality": "warning quality", "baseline": "warning baseline", "worse": "critical baseline"}
+		"quality": "warning quality", "worse": "critical baseline"}
 	for _, code := range alertcode.All() {
 		w := newWorld()
 		w.State.Policy.Masks.HideAmong = 2
 		protect(w.job, `{"privacy": {"updates": "masked", "hide_among": 2}}`)
+		if code == alertcode.Baseline {
+			continue // see TestOnlyMostNodesRaiseABaselineWarning
+		}
 		sendCode(code, "buy", w.Nodes[2:3])
 		_, own := w.assess().Node("n2")
 		if len(own) != 1 || !matches(lines([]*choirv1.Concern{own[0].Concern})[0],
 			want[code]+": node n2: *buy* → run choir node status on node n2") || want[code] == "" {
 			t.Errorf("%s: %v", code, own)
 		}
+	}
+}
+
+func TestOnlyMostNodesRaiseABaselineWarning(t *testing.T) {
+	w := newWorld()
+	half := len(w.Nodes) / 2
+	sendCode(alertcode.Baseline, "buy", w.Nodes[:half])
+	if got := lines(w.assess().Overview.Concerns); len(got) > 0 {
+		t.Errorf("with codes from half of the nodes: %q", got)
+	}
+	sendCode(alertcode.Baseline, "buy", w.Nodes[:half+1])
+	got := lines(w.assess().Overview.Concerns)
+	if len(got) != 1 || !matches(got[0], "warning baseline: *n0*buy is not clearly better") {
+		t.Errorf("with codes from most nodes: %q", got)
 	}
 }
 
