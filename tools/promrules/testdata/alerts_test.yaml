@@ -163,3 +163,11 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 42m
         exp_samples: []
+  - name: masked nodes report rows without labels
+    interval: 1m
+    input_series:
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="labels",severity="warning"}', values: 1x90}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ChoirImportsFail",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{value: 1}]
