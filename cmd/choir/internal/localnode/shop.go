@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -28,6 +29,22 @@ func (n *Flag) ChooseNode(t *cli.Terminal) error {
 		n.warnIfLeft(t)
 	}
 	return nil
+}
+
+// NeedsShopRows reports whether a model's predictions depend on the rows that a node stores.
+func NeedsShopRows(s *schemas.Schema) bool {
+	return s.History != nil || schemas.PurchaseHistory(s) != nil || s.Problem() == schemas.Events
+}
+
+// RequireChosenNode returns the error for a model that NeedsShopRows, if ChooseNode has fallen back
+// on the first of several shops.
+func (n Flag) RequireChosenNode() error {
+	if !n.defaulted {
+		return nil
+	}
+	_, shops, _ := n.shops() // ChooseNode has read them
+	return usererr.Usage("the model reads a shop's stored rows, but the inputs select no shop",
+		"add --node NAME; the shops are "+namesOf(shops))
 }
 
 func (n Flag) warnIfLeft(t *cli.Terminal) {

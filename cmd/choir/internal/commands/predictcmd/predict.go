@@ -140,6 +140,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err == nil {
 		err = c.checkShop(ctx, t)
 	}
+	if err == nil {
+		err = c.checkDefaultNode(ctx, t)
+	}
 	if err != nil {
 		return err
 	}

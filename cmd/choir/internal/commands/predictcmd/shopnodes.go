@@ -78,7 +78,7 @@ func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) 
 	// If each shop has its own file, the first shop is the default, unless the model reads a
 	// shop's rows.
 	s, err := c.nodeScorer(ctx, t)
-	if err == nil && needsShopRows(s.Schema) {
+	if err == nil && localnode.NeedsShopRows(s.Schema) {
 		return nil, unnamed
 	}
 	_ = c.Flag.ChooseNode(t) // only names the default node, and cannot fail
@@ -171,7 +171,7 @@ func (c *Command) routeTo(t *cli.Terminal, node string, flag localnode.Flag) *ro
 
 // addFallback lets the selected node score the rows that have no node, if the model allows it.
 func (c *Command) addFallback(t *cli.Terminal, r *shopRouter, node string) {
-	if needsShopRows(r.schema) {
+	if localnode.NeedsShopRows(r.schema) {
 		return
 	}
 	federated := *c
@@ -191,6 +191,19 @@ func (c *Command) ownRows() (node string, _ *localnode.RowFilter) {
 	return config.Name, own
 }
 
+// checkDefaultNode refuses KEY=VALUE inputs that select no shop, if the model reads a shop's rows.
+func (c *Command) checkDefaultNode(ctx context.Context, t *cli.Terminal) error {
+	unnamed := c.RequireChosenNode()
+	if unnamed == nil {
+		return nil
+	}
+	s, err := c.nodeScorer(ctx, t)
+	if err == nil && localnode.NeedsShopRows(s.Schema) {
+		return unnamed
+	}
+	return nil // a model without a schema reads no rows, and the request reports other errors
+}
+
 // checkShop applies the rule of shopRouter to KEY=VALUE inputs that name a shop other than the
 // selected node's.
 func (c *Command) checkShop(ctx context.Context, t *cli.Terminal) error {
@@ -208,7 +221,7 @@ func (c *Command) checkShop(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	foreign := fmt.Errorf("node %s lacks the rows of %s", node, c.Values[at])
-	if needsShopRows(s.Schema) {
+	if localnode.NeedsShopRows(s.Schema) {
 		return usererr.WithHint(foreign, "spell the shop as in "+shopsfile.Name+", and use its own node")
 	}
 	fmt.Fprintf(t.Err, "choir: warning: %v, so it uses the federated model and logs nothing\n", foreign)

@@ -68,11 +68,6 @@ func (r *shopRouter) add(to *route, values ...string) *route {
 	return to
 }
 
-// needsShopRows reports whether a model's predictions depend on the rows that a node stores.
-func needsShopRows(s *schemas.Schema) bool {
-	return s.History != nil || schemas.PurchaseHistory(s) != nil || s.Problem() == schemas.Events
-}
-
 // choose returns the route for a row, or the reason why the row gets no prediction.
 func (r *shopRouter) choose(ctx context.Context, line int, shop string) (*route, error) {
 	own := cmp.Or(r.byValue[shop], r.unlisted)

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/console"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store"
@@ -179,7 +180,7 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 	}
 	if s.Prediction != nil {
 		fmt.Fprintf(&b, "\nA sample prediction, for synthetic input values:\n  %s\n  %s\n",
-			s.Prediction.command(s.Model, s.predictAt()), s.Prediction.formatOutputs())
+			s.Prediction.command(s.Model, s.exampleAt()), s.Prediction.formatOutputs())
 	}
 	if s.Prediction != nil && s.Prediction.postEvent != "" {
 		fmt.Fprintf(&b, "\nThe shop's server posts each event, and the visitor's next request reflects "+
@@ -217,6 +218,14 @@ func (s summary) predictAt() string {
 		return ""
 	}
 	return " --node " + s.Nodes[0].Name
+}
+
+// exampleAt is like predictAt for the sample prediction, whose inputs may select no shop.
+func (s summary) exampleAt() string {
+	if len(s.Nodes) > 1 && s.schema != nil && localnode.NeedsShopRows(s.schema) {
+		return " --node " + s.Nodes[0].Name
+	}
+	return s.predictAt()
 }
 
 func (s summary) printNext(b *bytes.Buffer) {
