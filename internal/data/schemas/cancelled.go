@@ -32,6 +32,9 @@ var (
 			`angefragt|abgelehnt|fehlgeschlagen|refusé|rechazad|recusad)|` +
 			`(?:delivery|shipment|shipping) (?:attempt )?fail|failed deliver|` +
 			`(?:cancell?|refund)able|退款(?:中|失败|关闭)`)
+	// deniesSale matches the phrases that consist of saleWords, but may mean that an order failed.
+	deniesSale = regexp.MustCompile(`\btime out|\bnot (?:ok|success|succeed|sold|sale|purchased|` +
+		`order|placed|accepted|approved|authori|confirmed|captured|charged|complete|collected)`)
 	wordGaps = strings.NewReplacer("_", " ", "-", " ")
 )
 
@@ -67,6 +70,9 @@ func SaysSold(status string) bool {
 	plain := plainStatus(status)
 	if cancelStem.MatchString(plain) {
 		return !SaysCancelled(status)
+	}
+	if deniesSale.MatchString(plain) {
+		return false
 	}
 	known := strings.Fields(saleWords)
 	words := strings.FieldsFunc(plain,

@@ -24,3 +24,13 @@ func TestSaysCancelled(t *testing.T) {
 		}
 	}
 }
+
+func TestANegatedStatusIsNotKnownToBeASale(t *testing.T) {
+	for status, want := range map[string]bool{"Not successful": false, "NOT_APPROVED": false,
+		"not sold": false, "payment time out": false, "not shipped": true,
+		"not yet confirmed": true, "on time": true} {
+		if got := SaysSold(status); got != want {
+			t.Errorf("%q: %v, want %v", status, got, want)
+		}
+	}
+}
