@@ -39,6 +39,7 @@ func (c operatorsService) GetJob(
 		c.addSchemaFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
 		out.Runs = s.RunStatuses(j, req.Runs)
+		out.SetCandidates = rounds.SetCandidates(s, j)
 		out.TrainerFailures = c.trainerFailures(ctx, s, j)
 		for _, r := range s.TermRecords(j.Name) {
 			out.TermRecords = append(out.TermRecords, audit.Encode(r))

@@ -3,6 +3,7 @@ package rounds
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
@@ -32,4 +33,18 @@ func CheckDefaultMasks(s *state.State, table string, spec *choirv1.JobSpec) erro
 		return errors.New(why)
 	}
 	return nil
+}
+
+// SetCandidates returns the nodes that could form a new fixed set with a newcomer, if job j needs
+// complete sets.
+func SetCandidates(s *state.State, j *state.Job) []string {
+	if !j.Declared().NeedsCompleteSets() {
+		return nil
+	}
+	plain := s.PlainReporters(j)
+	barred := s.Successors(j)
+	placed := slices.Concat(j.Fixed...)
+	return slices.DeleteFunc(s.Eligible(j.MustSpec()), func(node string) bool {
+		return plain[node] || barred[node] || slices.Contains(placed, node)
+	})
 }

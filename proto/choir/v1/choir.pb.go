@@ -10978,8 +10978,11 @@ type JobStatus struct {
 	Standing        *Standing         `protobuf:"bytes,190,opt,name=standing,proto3" json:"standing,omitempty"`                                      // of the release that variants describes
 	Cause           *Reason           `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	// The runs that GetJobRequest.runs selects, oldest first. A list of jobs has the latest run.
-	Runs          []*RunStatus `protobuf:"bytes,300,rep,name=runs,proto3" json:"runs,omitempty"`
-	Offers        []byte       `protobuf:"bytes,430,opt,name=offers,proto3" json:"offers,omitempty"` // the commands in notes; see internal/present/advice.Offer
+	Runs []*RunStatus `protobuf:"bytes,300,rep,name=runs,proto3" json:"runs,omitempty"`
+	// The nodes that could form a new fixed set with a newcomer. It is set only by GetJob, for a job
+	// that needs complete sets.
+	SetCandidates []string `protobuf:"bytes,281,rep,name=set_candidates,json=setCandidates,proto3" json:"set_candidates,omitempty"`
+	Offers        []byte   `protobuf:"bytes,430,opt,name=offers,proto3" json:"offers,omitempty"` // the commands in notes; see internal/present/advice.Offer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11346,6 +11349,13 @@ func (x *JobStatus) GetCause() *Reason {
 func (x *JobStatus) GetRuns() []*RunStatus {
 	if x != nil {
 		return x.Runs
+	}
+	return nil
+}
+
+func (x *JobStatus) GetSetCandidates() []string {
+	if x != nil {
+		return x.SetCandidates
 	}
 	return nil
 }
@@ -22775,7 +22785,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
 	"\achanges\x18\x04 \x01(\bR\achanges\x12\x13\n" +
-	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xe6\r\n" +
+	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\x8e\x0e\n" +
 	"\tJobStatus\x12\x13\n" +
 	"\x04held\x18\xb8\x03 \x01(\x04R\x04held\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -22833,7 +22843,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"totalUsage\x12/\n" +
 	"\bstanding\x18\xbe\x01 \x01(\v2\x12.choir.v1.StandingR\bstanding\x12'\n" +
 	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12(\n" +
-	"\x04runs\x18\xac\x02 \x03(\v2\x13.choir.v1.RunStatusR\x04runs\x12\x17\n" +
+	"\x04runs\x18\xac\x02 \x03(\v2\x13.choir.v1.RunStatusR\x04runs\x12&\n" +
+	"\x0eset_candidates\x18\x99\x02 \x03(\tR\rsetCandidates\x12\x17\n" +
 	"\x06offers\x18\xae\x03 \x01(\fR\x06offers\"\xc2\x04\n" +
 	"\tRunStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x17\n" +

@@ -88,7 +88,7 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	inv, specs, err := c.newInvitation(ctx, f, d)
+	inv, jobs, err := c.newInvitation(ctx, f, d)
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if enrolled == nil {
-		if err := c.checkPlain(specs); err != nil {
+		if err := c.checkPlain(jobs); err != nil {
 			return err
 		}
 	}
@@ -127,7 +127,7 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	if enrolled == nil {
-		c.noteMasks(t.Err, specs, nodes, local)
+		c.noteMasks(t.Err, jobs, nodes, local)
 	}
 	return c.printInstructions(t, out, inv, enrolled != nil)
 }
@@ -188,11 +188,11 @@ func acceptsConnections(address string) bool {
 	return err == nil && conn.Close() == nil
 }
 
-// newInvitation returns the invitation without its token, and the specifications of its jobs. d is
-// nil outside the directory of choir up.
+// newInvitation returns the invitation without its token, and the statuses of its jobs. d is nil
+// outside the directory of choir up.
 func (c *InviteCommand) newInvitation(
 	ctx context.Context, f *client.Federation, d *deployment,
-) (inv invitation, specs []*choirv1.JobSpec, err error) {
+) (inv invitation, statuses []*choirv1.JobStatus, err error) {
 	wanted, schemaFiles := c.Job, map[string]string{}
 	if d != nil {
 		if err := c.checkShops(d.shopNames()); err != nil {
@@ -205,7 +205,7 @@ func (c *InviteCommand) newInvitation(
 			}
 		}
 	}
-	statuses, err := fetchJobs(ctx, f, wanted)
+	statuses, err = fetchJobs(ctx, f, wanted)
 	if err != nil {
 		return inv, nil, err
 	}
@@ -222,7 +222,6 @@ func (c *InviteCommand) newInvitation(
 			return inv, nil, err
 		}
 		jobs = append(jobs, j)
-		specs = append(specs, cmp.Or(status.PendingSpec, status.Spec))
 	}
 	inv = invitation{Name: c.Name, invitedJob: jobs[0], MoreJobs: jobs[1:]}
 	if weakened := inv.weakenedJob(); weakened != "" && c.Job == nil {
@@ -231,7 +230,7 @@ func (c *InviteCommand) newInvitation(
 			"that job with --job "+weakened+", or name every job with --job to accept "+
 			"the weaker policy")
 	}
-	return inv, specs, nil
+	return inv, statuses, nil
 }
 
 // checkShops compares the names on the command line with those of the local shops.

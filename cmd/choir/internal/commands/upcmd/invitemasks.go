@@ -1,6 +1,7 @@
 package upcmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -15,8 +16,9 @@ import (
 
 // checkPlain refuses to invite a new machine to a job with unprotected updates, unless --plain is
 // set.
-func (c *InviteCommand) checkPlain(jobs []*choirv1.JobSpec) error {
-	for _, spec := range jobs {
+func (c *InviteCommand) checkPlain(jobs []*choirv1.JobStatus) error {
+	for _, j := range jobs {
+		spec := cmp.Or(j.PendingSpec, j.Spec)
 		if d := jobspec.Declare(spec); !d.Guarded() && !d.Devices && !c.Plain {
 			return usererr.WithHint(fmt.Errorf("job %s has plain updates, so the coordinators "+
 				"could read each update of %s", spec.Name, c.Name), "if its owner accepts that, "+
@@ -30,10 +32,11 @@ func (c *InviteCommand) checkPlain(jobs []*choirv1.JobSpec) error {
 // noteMasks says for each masked job how many more nodes must join before the invited one trains.
 // `local` names the nodes in this directory, which the coordinators may not have known as such.
 func (c *InviteCommand) noteMasks(
-	w io.Writer, jobs []*choirv1.JobSpec, nodes []*choirv1.NodeStatus, local []string,
+	w io.Writer, jobs []*choirv1.JobStatus, nodes []*choirv1.NodeStatus, local []string,
 ) {
 	masked := false
-	for _, spec := range jobs {
+	for _, j := range jobs {
+		spec := cmp.Or(j.PendingSpec, j.Spec)
 		d := jobspec.Declare(spec)
 		if !d.NeedsSets() {
 			continue
@@ -42,6 +45,9 @@ func (c *InviteCommand) noteMasks(
 		missing := max(mechanism.MinGroup, d.Masks.LeastSum()) - 1
 		for _, n := range nodes {
 			eligible := state.Node{Labels: n.Labels, Revoked: n.Revoked}.May(spec)
+			if jobspec.Declare(j.Spec).NeedsCompleteSets() {
+				eligible = eligible && slices.Contains(j.SetCandidates, n.Name)
+			}
 			if eligible && !n.Local && !slices.Contains(local, n.Name) {
 				missing--
 			}
@@ -59,13 +65,4 @@ func (c *InviteCommand) noteMasks(
 		fmt.Fprintln(w, "choir: note: tokens and directories prove nothing about owners; masks "+
 			"hide a node only among nodes that the coordinators' operator does not control")
 	}
-}
-
-// localNodes returns the shops that have a node in the directory. d may be nil.
-func (d *deployment) localNodes() []string {
-	if d == nil {
-		return nil
-	}
-	return slices.DeleteFunc(d.shopNames(),
-		func(name string) bool { return !d.state.hasTable(name) })
 }

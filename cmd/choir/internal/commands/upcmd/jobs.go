@@ -139,6 +139,9 @@ func (d *deployment) train(ctx context.Context) error {
 	f, err := d.operatorClient(ctx)
 	errs := []error{err}
 	if err == nil {
+		if err := d.recordLocalNodes(ctx, f); err != nil && ctx.Err() == nil {
+			d.warn(fmt.Errorf("record this directory's nodes, which cannot hide others: %w", err))
+		}
 		errs = make([]error, len(d.jobs))
 		for i, j := range d.jobs {
 			errs[i] = j.apply(ctx, f)
