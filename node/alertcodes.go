@@ -133,7 +133,7 @@ func (n *Node) codeDisclosures(c *choirv1.Condition) []string {
 		return []string{"no alert codes, because the coordinators allow none"}
 	}
 	lines := []string{"its open alerts as codes, with the table or model: " +
-		strings.Join(alertcode.All(), ", ")}
+		strings.Join(alertcode.All(), ", ") + "; those about models change only once a day (UTC)"}
 	for _, code := range c.GetCodes() {
 		lines = append(lines, "alert code "+code.Code+" for "+code.Subject)
 	}

@@ -389,3 +389,23 @@ func TestRunsOfMaskedJobsAndRecommendersHaveMetricsAndCharts(t *testing.T) {
 		}
 	})
 }
+
+// A new network waits for one complete set's statistics. A newcomer is no reason to regroup.
+func TestMembershipANewNetworkWaitsOnlyForAbsentMembers(t *testing.T) {
+	tier.Long.Require(t)
+	withChain(t, 4, func(c *chain) {
+		for _, job := range chainJobs {
+			c.choir("job stop %s", job)
+		}
+		c.join("n5")
+		c.parties["n4"].stop()
+		time.Sleep(2 * time.Minute)
+		c.choir("job submit %s", c.write("job.yaml",
+			"{name: second, schema: visits.yaml, architecture: {name: logistic}, rounds: 2}"))
+		time.Sleep(chainEvery)
+		c.wantAlert("stalled", []string{"second"}, "start n4", "training continues automatically")
+		c.switchOn(c.parties["n4"])
+		time.Sleep(chainEvery)
+		c.says(c.choir("job show second"), "published as release 1")
+	})
+}

@@ -42,6 +42,7 @@ func (a *assessor) checkMembership() *choirv1.RegroupPlan {
 		if j.State != state.JobRunning || j.Stopping || !a.dependsOnSets(j, m) {
 			continue
 		}
+		cause[name] = withoutVoters(j, m)
 		causes = append(slices.DeleteFunc(causes, func(other memberships) bool {
 			same := countCommon(other.nodes(), cause.nodes()) > 0 || other.String() == cause.String()
 			if same {
@@ -128,6 +129,17 @@ func (a *assessor) dependsOnSets(j *state.Job, m rounds.Membership) bool {
 	lost := func(node string) bool { return slices.Contains(m.Leaves, node) || slices.Contains(m.Replaced, node) }
 	intact := func(set []string) bool { return !slices.ContainsFunc(set, lost) }
 	return !j.Declared().Differences || a.lacksSets(j) || !slices.ContainsFunc(j.Fixed, intact)
+}
+
+// withoutVoters drops the newcomers of a masked network, unless it needs new sets anyway. They train and
+// vote without a set, so they are no reason to regroup.
+func withoutVoters(j *state.Job, m rounds.Membership) rounds.Membership {
+	members := m
+	members.Joins = nil
+	if j.Declared().Differences && !members.Changed() {
+		return members
+	}
+	return m
 }
 
 // lacksSets reports whether a job's fixed sets stall it, which checkMembership reports.

@@ -19,7 +19,7 @@ func CheckDefaultMasks(s *state.State, table string, spec *choirv1.JobSpec) erro
 	eligible := len(s.Eligible(spec))
 	if max(eligible, int(spec.Parties)) < need {
 		return fmt.Errorf("secure aggregation needs %d nodes, but the job can invite only %s, and "+
-			"does not wait for enough others (see the job key parties)", need,
+			"does not wait for others; to wait, add parties: %[1]d to the job file", need,
 			format.Count(eligible, "node"))
 	}
 	if plain := plainJobs(s, table); len(plain) > 0 {

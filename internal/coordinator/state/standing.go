@@ -25,9 +25,20 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 		out.MeasuredRelease = measured.Version
 		out.MeasuredMs = measured.Time
 	}
+	out.MeasuredNodes = s.partlyMeasured(measured)
 	out.Backtest, out.Totals = r.Backtest.Message(), out.Metric != nil && hasTotals(schema)
 	out.First = out.Backtest != nil && s.isFirstWithBacktest(r)
 	return out
+}
+
+// partlyMeasured returns the number of nodes behind the metrics of a masked network's release, or 0 if
+// they are all of the job's nodes.
+func (s *State) partlyMeasured(r Release) int64 {
+	j, nodes := s.Jobs[r.Job], r.Variants[0].Evaluation.Nodes
+	if j == nil || !j.Declared().Differences || nodes >= int64(len(s.Eligible(j.MustSpec()))) {
+		return 0
+	}
+	return nodes
 }
 
 // lastMeasured returns r, unless it was released while no fixed set was complete. It then returns the

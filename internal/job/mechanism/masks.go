@@ -90,7 +90,7 @@ func (m Masks) Part() capability.Part {
 			Offers: capability.SingleUpdates | capability.SingleReports | capability.OwnLengths}
 	}
 	return capability.Part{Role: capability.Encoding, Key: "privacy.updates", Name: "secure aggregation",
-		Needs: capability.Rounds}
+		Needs: capability.Rounds, Instead: "set privacy.updates to plain"}
 }
 
 // OnlyMasks returns a copy of p that contains only the secure aggregation settings.

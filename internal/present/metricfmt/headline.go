@@ -32,6 +32,8 @@ type Headline struct {
 	EarlierRelease uint64 `json:"earlier_release,omitempty"`
 	// Date is the day on which an earlier release was validated, in UTC.
 	Date string `json:"date,omitempty"`
+	// Nodes is set if the validation rows are those of only this many of the job's nodes.
+	Nodes int64 `json:"nodes,omitempty"`
 
 	title, where string // such as "AUC" and "on public rows"
 	reason, fix  string // the fix is empty unless the verdict calls for a warning
@@ -99,7 +101,7 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	source, rows, where := "live", "live rows", "live on "+format.Count(m.LiveNodes, "node")
 	if m.LiveIsValidation {
 		source, rows = "validation", "validation rows in the last run"
-		where = "on " + rows
+		where = "on " + rows + ", of " + format.Count(m.LiveNodes, "node")
 	}
 	h := figureResult(m.Live)
 	for _, f := range m.LiveBaselines {
@@ -188,6 +190,9 @@ func (h *Headline) Cells() (metric, baseline, source string) {
 	if h.Date != "" {
 		source += " of " + h.Date
 	}
+	if h.Nodes > 0 {
+		source += fmt.Sprintf(", %d nodes", h.Nodes)
+	}
 	return h.title + " " + format.Metric(*h.Value), baseline, source
 }
 
@@ -198,7 +203,11 @@ func (h *Headline) String() string {
 		return h.reason
 	}
 	text := metric + " " + h.where
-	if h.OffsetRemoved && h.Metric != "auc" { // an offset does not change a ranking
+	switch {
+	case !h.OffsetRemoved, h.Metric == "auc": // an offset does not change a ranking
+	case h.Metric == "accuracy":
+		text += ", adjusted to each node's class frequencies"
+	default:
 		text += ", without each node's mean error"
 	}
 	if baseline == "" {

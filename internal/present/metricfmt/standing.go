@@ -146,6 +146,9 @@ func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
 	if b.Split == "public" {
 		rows = "public rows"
 	}
+	if h.Nodes = m.Standing.GetMeasuredNodes(); h.Nodes > 0 {
+		rows += fmt.Sprintf(" of only %d nodes", h.Nodes)
+	}
 	h.Source, h.where = "validation", "on "+rows
 	if h.EarlierRelease = m.Standing.GetMeasuredRelease(); h.EarlierRelease > 0 {
 		h.where += fmt.Sprintf(", for release %d", h.EarlierRelease)

@@ -153,7 +153,7 @@ func (t *Terms) participants() string {
 	if t.record == nil || !t.Complete {
 		return t.nodes()
 	}
-	goal := "an update from every eligible node"
+	goal := "every eligible node that is online"
 	switch {
 	case t.Devices && t.Goal == 0:
 		return fmt.Sprintf("%s; each round takes the devices that check in; minimum cohort %d",

@@ -6806,8 +6806,10 @@ type Standing struct {
 	// release itself was evaluated.
 	MeasuredRelease uint64 `protobuf:"varint,12,opt,name=measured_release,json=measuredRelease,proto3" json:"measured_release,omitempty"`
 	MeasuredMs      int64  `protobuf:"varint,13,opt,name=measured_ms,json=measuredMs,proto3" json:"measured_ms,omitempty"` // when that release was published, in Unix milliseconds; 0 if unknown
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set if a masked network's metrics cover only some of its nodes: those in complete fixed sets.
+	MeasuredNodes int64 `protobuf:"varint,14,opt,name=measured_nodes,json=measuredNodes,proto3" json:"measured_nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Standing) Reset() {
@@ -6927,6 +6929,13 @@ func (x *Standing) GetMeasuredRelease() uint64 {
 func (x *Standing) GetMeasuredMs() int64 {
 	if x != nil {
 		return x.MeasuredMs
+	}
+	return 0
+}
+
+func (x *Standing) GetMeasuredNodes() int64 {
+	if x != nil {
+		return x.MeasuredNodes
 	}
 	return 0
 }
@@ -22463,7 +22472,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0eoffset_removed\x18\x06 \x01(\bR\roffsetRemoved\x12+\n" +
 	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
 	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\x12\x14\n" +
-	"\x05worse\x18\t \x01(\bR\x05worse\"\xed\x03\n" +
+	"\x05worse\x18\t \x01(\bR\x05worse\"\x94\x04\n" +
 	"\bStanding\x12(\n" +
 	"\x06metric\x18\x01 \x01(\v2\x10.choir.v1.FigureR\x06metric\x12,\n" +
 	"\bbaseline\x18\x02 \x01(\v2\x10.choir.v1.FigureR\bbaseline\x12!\n" +
@@ -22479,7 +22488,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06totals\x18\v \x01(\bR\x06totals\x12)\n" +
 	"\x10measured_release\x18\f \x01(\x04R\x0fmeasuredRelease\x12\x1f\n" +
 	"\vmeasured_ms\x18\r \x01(\x03R\n" +
-	"measuredMs\"\xca\x02\n" +
+	"measuredMs\x12%\n" +
+	"\x0emeasured_nodes\x18\x0e \x01(\x03R\rmeasuredNodes\"\xca\x02\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
