@@ -71,18 +71,13 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		return newBooster(residualTreeParams(), e.label, e.columns, train,
 			slices.Clone(e.train.margins))
 	}
-	// A forecast of totals already follows the node's own series, so only its interval is adapted.
-	corrections := residualTrees
-	if e.release.Schema.Problem() == schemas.Totals {
-		corrections = 0
-	}
-	m.Residual.Trees = grow(residualBooster(), corrections)
+	m.Residual.Trees = grow(residualBooster(), residualTrees)
 	var outOfFold stepLosses
 	effectiveRows := e.label.effectiveRows(validation.y, e.validation.countGroups())
 	for fold := uint32(0); fold < folds && effectiveRows < minValidationRows; fold++ {
 		b := residualBooster()
 		b.isHeldOut = func(row int) bool { return e.train.groupOf(row)%folds == fold }
-		grow(b, corrections)
+		grow(b, residualTrees)
 		outOfFold.addOutOfFold(b, e.train.margins)
 	}
 	if outOfFold.rows > 0 {

@@ -15,6 +15,11 @@ import (
 type Totals struct {
 	*totals.Table
 	Version uint64 // changes with the examples
+	mixes   *mixes
+}
+
+func newTotals(t *totals.Table, version uint64) Totals {
+	return Totals{t, version, &mixes{byName: map[string]replay{}}}
 }
 
 // summed is a follower's state for a job with totals.
@@ -32,7 +37,7 @@ type summed struct {
 // drop the result when rows are erased.
 func (l *Lookup) Totals() (Totals, error) {
 	if l.own.Problem() != schemas.Totals { // only a table's owner can allow them
-		return Totals{Table: totals.Of(l.job, time.Time{})}, nil
+		return newTotals(totals.Of(l.job, time.Time{}), 0), nil
 	}
 	if l.misfit != nil {
 		return Totals{}, l.misfit
@@ -117,7 +122,8 @@ func (f *follower) sum(sn *store.Snapshot, job *schemas.Schema) error {
 		own := digestOf(&f.new, b.Digest)
 		s.digests[sn.Version(block)], s.digest = own, s.digest+own
 	}
-	s.Totals, f.summed = Totals{b.Table(), f.cache.versions.Add(1)}, s
+	s.Totals = newTotals(b.Table(), f.cache.versions.Add(1))
+	f.summed = s
 	f.bytes.Store(s.Bytes())
 	return nil
 }

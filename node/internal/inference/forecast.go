@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
+	"choir.example/internal/predict/forecast"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 	"choir.example/node/internal/historycache"
@@ -48,7 +49,10 @@ type forecaster struct {
 	release        *release
 	steps          int
 	shared, logged bool
-	asIs           bool // accept plans of which none applies
+	asIs           bool    // accept plans of which none applies
+	probability    float64 // that the stock lasts; 0 if no stock is requested
+	mix            *servedMix
+	cover          forecast.Cover
 	recipe         *totals.Recipe
 	table          *totals.Table
 	grid           *totals.Grid
@@ -88,6 +92,7 @@ func (f *forecaster) answer(ctx context.Context, plans []byte) error {
 	if err := f.readPlans(plans); err != nil {
 		return newRequestError(failedInputs, err)
 	}
+	f.mix = f.release.mixOf(t)
 	return f.run(ctx, active)
 }
 
@@ -102,6 +107,11 @@ func (f *forecaster) readQuery(query url.Values) error {
 		switch value := query.Get(name); {
 		case name == "next":
 			f.steps, _ = strconv.Atoi(value)
+		case name == "cover":
+			var err error
+			if f.probability, err = scoring.ParseCover(value); err != nil {
+				return fmt.Errorf("cover %w", err)
+			}
 		case name == answerParameter && (value == sharedAnswer || value == personalAnswer):
 			f.shared = value == sharedAnswer
 		case name == logParameter && (value == "true" || value == "false"):
@@ -109,13 +119,16 @@ func (f *forecaster) readQuery(query url.Values) error {
 		case name == "as_is" && (value == "true" || value == "false"):
 			f.asIs = value == "true"
 		default:
-			return fmt.Errorf("query: %.40q is %.40q; expected next=N, answer=shared, log=false or "+
-				"as_is=true", name, value)
+			return fmt.Errorf("query: %.40q is %.40q; expected next=N, cover=P, answer=shared, "+
+				"log=false or as_is=true", name, value)
 		}
 	}
 	if f.steps < 1 || f.steps > horizon {
 		return fmt.Errorf("next is %.40q; expected 1 to %d steps, the model's horizon", query.Get("next"),
 			horizon)
+	}
+	if f.shared && f.probability > 0 {
+		return errors.New("cover needs the errors of the node's mix; omit answer=shared")
 	}
 	return nil
 }
@@ -165,8 +178,16 @@ func (f *forecaster) run(ctx context.Context, active []*totals.Series) error {
 	defer f.batches.acquire(m.cost.workspace + int64(scoring.StepRows(m.model))*m.cost.row)()
 	scorer := scoring.Scorer{Model: m.model, Release: m.predictor, Pause: f.Pauser()}
 	f.reply.Model, f.reply.Version, f.reply.Answer = m.model.Name, fmt.Sprint(m.version), sharedAnswer
-	if adjust, _ := f.personalModel(m); adjust != nil && !f.shared {
-		scorer.Adjust, f.reply.Answer = adjust, personalAnswer
+	if !f.shared {
+		scorer.Adjust = f.mix.Adjust
+		f.reply.Answer = personalAnswer
+		f.reply.Weights = new(f.mix.Weights())
+	}
+	if f.probability > 0 {
+		f.cover = f.mix.Cover(f.steps, f.probability)
+		if text := f.cover.Warning(); text != "" {
+			f.warn(text)
+		}
 	}
 	for i := range f.steps {
 		f.reply.Steps = append(f.reply.Steps, f.table.Date(f.table.End()+i))
@@ -211,6 +232,7 @@ func (f *forecaster) add(scorer scoring.Scorer, some []*totals.Series) error {
 	if err != nil {
 		return err
 	}
+	a.Outputs = f.mix.addWindow(a.Outputs, rows)
 	// A series has a value for all of its steps or for none.
 	refused := map[int]string{}
 	for row, reason := range found.Refused {
@@ -235,7 +257,20 @@ func (f *forecaster) add(scorer scoring.Scorer, some []*totals.Series) error {
 		for step := range f.steps {
 			one.Add(a, i*f.steps+step)
 		}
+		if f.probability > 0 {
+			f.addStock(&one, rows[i*f.steps:][:f.steps], a.Outputs[0].Numbers[i*f.steps:][:f.steps])
+		}
 		f.reply.Series = append(f.reply.Series, one)
 	}
 	return nil
+}
+
+// addStock sets a series' expected sales over all steps, and the stock that covers them.
+func (f *forecaster) addStock(s *scoring.Series, rows []schemas.Row, values []float64) {
+	expected := 0.0
+	for _, value := range values {
+		expected += value
+	}
+	s.Expected = new(float32(expected))
+	s.Stock = new(float32(f.cover.Stock(rows, values)))
 }

@@ -59,13 +59,18 @@ func (h *historyFeatures) complete(rows []schemas.Row, now time.Time) (found his
 	if err == nil {
 		found, err = l.Complete(rows, now)
 	}
-	if errors.Is(err, historycache.ErrOtherScale) {
-		return found, newRequestError(failedHistory, err)
-	}
 	if err != nil {
-		return found, newRequestError(failedHistory, errHistory)
+		return found, historyError(err)
 	}
 	return found, nil
+}
+
+// historyError returns what a caller is told when the table cannot be used.
+func historyError(err error) error {
+	if errors.Is(err, historycache.ErrOtherScale) {
+		return newRequestError(failedHistory, err)
+	}
+	return newRequestError(failedHistory, errHistory)
 }
 
 var errHistory = errors.New("history: the node cannot read its rows; see choir node status")

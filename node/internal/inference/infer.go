@@ -228,7 +228,19 @@ func (s *Server) predict(
 	if m.model.External != nil {
 		q.Generate = s.generator(ctx, m)
 	}
-	if q.Adjust, err = s.personalAdjuster(answer, req, space.read, caller); err != nil {
+	var mix *servedMix
+	if rows != nil {
+		start := time.Now()
+		if mix, err = m.mix(); err != nil {
+			return nil, err
+		}
+		answer.personalTime = time.Since(start)
+	} else if m.borrowsWindow() {
+		if chosen, err = withoutWindow(chosen, req); err != nil {
+			return nil, newRequestError(failedOutputs, err)
+		}
+	}
+	if q.Adjust, err = s.personalAdjuster(answer, req, space.read, mix, caller); err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}
 	if q.Unavailable, err = s.unavailableItems(m); err != nil {
@@ -243,7 +255,7 @@ func (s *Server) predict(
 		personal := q.Adjust
 		q.Adjust = func(outputs []float32) { logged.adjust(outputs, personal) }
 	}
-	if answer.outputs, err = m.outputs(q, chosen, &warnings, space); err != nil {
+	if answer.outputs, err = m.outputs(q, chosen, mix, &warnings, space); err != nil {
 		return nil, err
 	}
 	if logged != nil {

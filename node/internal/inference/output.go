@@ -80,7 +80,8 @@ func listOutputNames(known []task.Tensor) string {
 // outputs runs a prediction and returns the output tensors that the request selected. The "reasons"
 // output, which explains each prediction, is computed only if the request lists it explicitly.
 func (m *release) outputs(
-	q predictor.Request, chosen []outputChoice, warnings *predictor.Warnings, space *scratch,
+	q predictor.Request, chosen []outputChoice, mix *servedMix, warnings *predictor.Warnings,
+	space *scratch,
 ) ([]output, error) {
 	q.Reasons = slices.ContainsFunc(chosen,
 		func(c outputChoice) bool { return c.name == predictor.Reasons })
@@ -90,7 +91,7 @@ func (m *release) outputs(
 	} else if err != nil {
 		return nil, err
 	}
-	answer = m.replies.add(answer)
+	answer = m.replies.add(mix.addWindow(answer, space.read))
 	m.countAlerts(answer)
 	out := make([]output, 0, len(chosen))
 	for _, c := range chosen {

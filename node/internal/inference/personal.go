@@ -26,7 +26,7 @@ const (
 // (`rows` is nil) therefore always uses the federated model. So does a caller without a token,
 // because a personal model can reveal the node's rows.
 func (s *Server) personalAdjuster(
-	reply *inferReply, req *inferRequest, rows []schemas.Row, caller access,
+	reply *inferReply, req *inferRequest, rows []schemas.Row, mix *servedMix, caller access,
 ) (func(outputs []float32), error) {
 	switch asked := parameter(req.Parameters, answerParameter); asked {
 	case nil, personalAnswer:
@@ -40,19 +40,25 @@ func (s *Server) personalAdjuster(
 		return nil, nil
 	}
 	reply.personal = rows != nil && reply.release.histories.usesLocalSales()
-	if s.deps.Personal == nil || rows == nil {
-		return nil, nil
-	}
-	adjust := s.deps.Personal(reply.release.model)
-	if adjust == nil {
+	adjust := s.adjusterOf(reply.release, mix)
+	if adjust == nil || rows == nil {
 		return nil, nil
 	}
 	reply.personal = true
 	return func(outputs []float32) {
 		start := time.Now()
 		adjust(rows, outputs)
-		reply.personalTime = time.Since(start)
+		reply.personalTime += time.Since(start)
 	}, nil
+}
+
+// adjusterOf returns the function that applies a release's mix if it has one, or else its personal
+// model. It returns nil if the release serves alone.
+func (s *Server) adjusterOf(m *release, mix *servedMix) func([]schemas.Row, []float32) {
+	if mix != nil || s.deps.Personal == nil {
+		return mix.adjuster()
+	}
+	return s.deps.Personal(m.model)
 }
 
 func (a *inferReply) source() string {

@@ -28,7 +28,8 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	about := scoring.Describe(m.model)
 	about.Version, about.Shared = m.version, m.digest
 	if s.accessOf(r) >= predictAccess {
-		_, about.Personal = s.personalModel(m)
+		mix, _ := m.mix() // the first batch reports an unreadable table
+		_, about.Personal = s.personalModel(m, mix)
 	}
 	if s.deps.Recorder != nil {
 		s.deps.Recorder.EndFile(m.model.Name) // an earlier file may have been interrupted
@@ -53,16 +54,18 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 // personalModel returns a function that applies a release's personal model, and an id for that
 // model. The function is nil if there is no personal model. The id is a hash of the model's outputs
 // for a few fixed rows. It therefore stays the same after a restart, but changes when the model is
-// retrained.
-func (s *Server) personalModel(m *release) (adjust func([]schemas.Row, []float32), id string) {
+// retrained. A mix follows the table as the history features do, so its id never changes.
+func (s *Server) personalModel(
+	m *release, mix *servedMix,
+) (adjust func([]schemas.Row, []float32), id string) {
 	if m.histories.usesLocalSales() {
 		return nil, m.digest + "+local"
 	}
-	if s.deps.Personal == nil {
+	if adjust = s.adjusterOf(m, mix); adjust == nil {
 		return nil, ""
 	}
-	if adjust = s.deps.Personal(m.model); adjust == nil {
-		return nil, ""
+	if mix != nil {
+		return adjust, m.digest + "+mix"
 	}
 	var rows []schemas.Row
 	for _, x := range []float64{math.NaN(), 0, 1} {
@@ -134,8 +137,12 @@ func (s *Server) scoreBatch(
 	}
 	scorer, id := scoring.Scorer{Model: m.model, Release: m.predictor, Pause: s.Pauser()}, m.digest
 	scorer.Generate = s.generator(ctx, m)
+	mix, err := m.mix()
+	if err != nil {
+		return a, err
+	}
 	if q.Model != id && caller >= predictAccess {
-		scorer.Adjust, id = s.personalModel(m)
+		scorer.Adjust, id = s.personalModel(m, mix)
 	}
 	if q.Model != id || id == "" {
 		return a, errModelChanged
@@ -199,7 +206,7 @@ func (s *Server) scoreBatch(
 	for _, n := range byOwner {
 		a.Strangers += n
 	}
-	a.Outputs = m.replies.add(a.Outputs)
+	a.Outputs = m.replies.add(mix.addWindow(a.Outputs, rows))
 	s.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(rows) - len(a.Refused)))
 	return a, nil
 }

@@ -4,16 +4,18 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/forecast"
 	"choir.example/internal/predict/personal"
 	"choir.example/internal/present/format"
 )
 
-// Status describes which model a node serves for a release: the personal model, or the federated
-// model.
+// Status describes which model a node serves for a release: the personal model, a mix of
+// forecasts, or the federated model.
 type Status struct {
 	Model   string `json:"model"`
 	Release uint64 `json:"release"`
-	// Rows is the number of rows that the personal model was trained on. It is 0 if the federated
+	// Rows is the number of rows that the personal model was trained on. It is 0 if no personal
 	// model is served.
 	Rows int       `json:"rows"`
 	Time time.Time `json:"time,omitzero"` // when the personal model was trained
@@ -24,10 +26,15 @@ type Status struct {
 	// Calibrated reports whether the prediction interval is calibrated on the node's rows. It is nil
 	// if the release has no interval.
 	Calibrated *bool `json:"calibrated,omitempty"`
+	// Weights are those of the mix that is served for a model of totals.
+	Weights *forecast.Weights `json:"weights,omitempty"`
 }
 
 // String formats the status as one line.
 func (s Status) String() string {
+	if s.Weights != nil {
+		return fmt.Sprintf("%s: serving a mix of forecasts: %s", s.Model, s.Weights)
+	}
 	if s.Rows == 0 {
 		return fmt.Sprintf("%s: serving the federated model, because %s%s", s.Model, s.Why,
 			s.interval())
@@ -55,8 +62,8 @@ func (s Status) interval() string {
 	return prefix + "not calibrated on this node's rows"
 }
 
-// Statuses returns the status of each release in use that has personal models enabled or predicts
-// an interval, sorted by name. It also wakes Run if any training is due.
+// Statuses returns the status of each release in use that has personal models enabled, predicts
+// an interval or forecasts totals, sorted by name. It also wakes Run if any training is due.
 func (a *Adapter) Statuses() (all []Status) {
 	if a.Server == nil {
 		return nil
@@ -64,6 +71,10 @@ func (a *Adapter) Statuses() (all []Status) {
 	for _, used := range a.Server.InUse() {
 		release, version := a.Server.Model(used.Name)
 		if release == nil {
+			continue
+		}
+		if release.Schema.Problem() == schemas.Totals {
+			all = append(all, a.mixStatus(used.Name, version))
 			continue
 		}
 		wanted, e := a.wants(release, version), a.entryOf(release)
@@ -91,4 +102,16 @@ func (a *Adapter) Statuses() (all []Status) {
 		all = append(all, s)
 	}
 	return all
+}
+
+func (a *Adapter) mixStatus(model string, version uint64) Status {
+	weights, err := a.Server.MixWeights(model)
+	s := Status{Model: model, Release: version, Weights: weights}
+	switch {
+	case err != nil:
+		s.Why = "the node cannot use its table"
+	case weights == nil:
+		s.Why = "the node has no totals"
+	}
+	return s
 }

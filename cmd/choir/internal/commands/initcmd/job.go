@@ -56,7 +56,8 @@ every: 24h
 	if j.schema.Problem().IsForecast() {
 		text = append(text, "# Trees follow the trend of a series.\narchitecture: {name: trees}\n"...)
 	}
-	if j.schema.LabelColumn().Kind == schemas.Numeric {
+	// A node takes the intervals of totals from its own errors.
+	if j.schema.LabelColumn().Kind == schemas.Numeric && j.schema.Problem() != schemas.Totals {
 		text = append(text, "# Each prediction comes with an 80 % prediction interval.\n"+
 			"quantiles: [0.1, 0.9]\n"...)
 	}

@@ -1,16 +1,13 @@
 package predictcmd
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,8 +15,8 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
-	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
@@ -32,17 +29,18 @@ type nodeForecast struct {
 	scoring.Forecast
 	node   string
 	schema *schemas.Schema
+	onHand onHand
 }
 
-// forecast implements --next. It writes nothing unless all nodes have replied.
+// forecast implements --next and --cover. It writes nothing unless all nodes have replied.
 func (c *Command) forecast(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case c.isModelFile():
-		return usererr.Usage("--next needs a node, because a model file has no sales",
+		return usererr.Usage(c.forecastFlag()+" needs a node, because a model file has no sales",
 			"pass the model's name instead of its file")
 	case len(c.Values) > 1, len(c.Values) == 1 && !isRowsFile(c.Values[0]), c.Reasons:
-		return usererr.Usage("--next forecasts all items, and takes at most one file of plans",
-			"for one item or for --reasons, omit --next and pass the item and the date as KEY=VALUE")
+		return usererr.Usage(c.forecastFlag()+" forecasts all items, and takes at most one file of plans",
+			"for one item or for --reasons, omit that flag and pass the item and the date as KEY=VALUE")
 	}
 	shops := c.ServingShops()
 	if shops == nil || c.URL != "" {
@@ -67,26 +65,60 @@ func (c *Command) forecast(ctx context.Context, t *cli.Terminal) error {
 		return usererr.WithHint(errors.New("all rows of the plans name other shops"),
 			"check the shops' spelling, or add --as-is to forecast with the usual values")
 	}
+	if c.OnHand != "" {
+		if err := c.readOnHand(ctx, t, requests); err != nil {
+			return err
+		}
+	}
+	return c.sendForecasts(ctx, t, requests)
+}
+
+// sendForecasts asks the nodes, and writes their replies.
+func (c *Command) sendForecasts(
+	ctx context.Context, t *cli.Terminal, requests []*forecastRequest,
+) error {
 	var all []nodeForecast
+	var refused, unordered int
 	for _, r := range requests {
 		f, err := r.send(ctx)
 		if err != nil {
 			return r.explain(ctx, err)
 		}
+		if c.OnHand != "" {
+			unknown, err := r.checkOnHand(&f)
+			if err != nil {
+				return r.explain(ctx, err)
+			}
+			unordered += unknown
+		}
 		all = append(all, f)
-	}
-	if err := writeForecasts(cli.Data(t.Out), all, c.JSON()); err != nil {
-		return err
-	}
-	refused := 0
-	for _, f := range all {
 		refused += len(f.Refused)
+	}
+	layout := stepLayout(all[0].schema)
+	if c.Cover != nil {
+		layout = c.stockLayout()
+	}
+	if err := writeForecasts(cli.Data(t.Out), all, layout, c.JSON()); err != nil {
+		return err
 	}
 	if refused > c.SkipBad {
 		return usererr.WithHint(fmt.Errorf("%d series got no forecast", refused),
 			"their rows stay in the output, without values; add --skip-bad N to allow up to N such series")
 	}
+	if refused+unordered > c.SkipBad {
+		return usererr.WithHint(errors.New("the stock on hand is unknown for "+
+			format.Count(unordered, "item")), "their rows stay in the output, without an order; "+
+			"add --as-is if none of them is in stock, or --skip-bad N to allow up to N such items")
+	}
 	return nil
+}
+
+// forecastFlag returns the flag that asked for a forecast.
+func (c *Command) forecastFlag() string {
+	if c.Cover != nil {
+		return "--cover"
+	}
+	return "--next"
 }
 
 // forecastRequest asks one node for its forecast.
@@ -97,6 +129,7 @@ type forecastRequest struct {
 	served  *scorer
 	plans   []byte
 	foreign bool // see readPlans
+	onHand  onHand
 }
 
 func (r *forecastRequest) prefix() string {
@@ -119,6 +152,9 @@ func (r *forecastRequest) prepare(ctx context.Context) (err error) {
 	if r.served, err = r.nodeScorer(ctx, r.t); err != nil {
 		return err
 	}
+	if s := r.served.Schema; r.Next == nil && s.Problem() == schemas.Totals {
+		r.Next = new(totals.Horizon(s.History))
+	}
 	if err := r.checkForecast(r.served.Schema); err != nil {
 		return err
 	}
@@ -127,10 +163,13 @@ func (r *forecastRequest) prepare(ctx context.Context) (err error) {
 }
 
 func (r *forecastRequest) send(ctx context.Context) (nodeForecast, error) {
-	f := nodeForecast{node: names.Display(r.shop), schema: r.served.Schema}
+	f := nodeForecast{node: names.Display(r.shop), schema: r.served.Schema, onHand: r.onHand}
 	path := fmt.Sprintf("%s/forecast?next=%d&log=%t", r.modelPath(ctx, r.node), *r.Next, !r.NoLog)
 	if r.Shared {
 		path += "&answer=shared"
+	}
+	if r.Cover != nil {
+		path += "&cover=" + url.QueryEscape(*r.Cover)
 	}
 	if r.AsIs {
 		path += "&as_is=true"
@@ -147,12 +186,8 @@ func (r *forecastRequest) send(ctx context.Context) (nodeForecast, error) {
 		r.warn(text)
 	}
 	for _, series := range f.Refused[:min(len(f.Refused), maxBadRowsShown)] {
-		var ids []string
-		for _, column := range schemas.EntityColumns(f.schema, f.schema.History.By[0]) {
-			ids = append(ids, column+" "+schemas.Quoted(series.ID[column]))
-		}
-		fmt.Fprintf(r.t.Err, "no forecast: %s%s: %s\n", r.prefix(), cmp.Or(strings.Join(ids, ", "), "the total"),
-			series.Error)
+		fmt.Fprintf(r.t.Err, "no forecast: %s%s: %s\n", r.prefix(),
+			describeID(f.schema, idValues(f.schema, series.ID)), series.Error)
 	}
 	fmt.Fprintf(r.t.Err, "%sforecast %d series from %s to %s with %s\n", r.prefix(), len(f.Series),
 		f.Steps[0], f.Steps[len(f.Steps)-1], r.served.source)
@@ -161,7 +196,8 @@ func (r *forecastRequest) send(ctx context.Context) (nodeForecast, error) {
 
 func (c *Command) checkForecast(s *schemas.Schema) error {
 	if s.Problem() != schemas.Totals {
-		return usererr.WithHint(fmt.Errorf("--next needs a model of totals, which %s is not", c.Name),
+		return usererr.WithHint(
+			fmt.Errorf("%s needs a model of totals, which %s is not", c.forecastFlag(), c.Name),
 			"pass a file of rows instead, or draft a schema with --horizon; see docs/how-to/forecast.md")
 	}
 	switch h := s.History; {
@@ -177,74 +213,4 @@ func (c *Command) checkForecast(s *schemas.Schema) error {
 			"omit the file, or draft the schema with --keep COLUMN")
 	}
 	return nil
-}
-
-// writeForecasts writes one row per node, series and step, as CSV or JSON Lines.
-func writeForecasts(w io.Writer, all []nodeForecast, asJSON bool) error {
-	s := all[0].schema
-	ids := schemas.EntityColumns(s, s.History.By[0])
-	header := append(slices.Clone(ids), totals.TimeColumn(s))
-	free := func(name string) string {
-		for slices.Contains(header, name) {
-			name += "_"
-		}
-		return name
-	}
-	if all[0].node != "" {
-		header = slices.Insert(header, 0, free(nodeColumn))
-	}
-	header = append(header, free("lead"), free("value"), free("window_low"), free("window_high"))
-	out := bufio.NewWriter(w)
-	write := rowWriter(out, header, asJSON)
-	for _, f := range all {
-		for _, refused := range f.Refused {
-			f.Series = append(f.Series, scoring.Series{ID: refused.ID})
-		}
-		for _, series := range f.Series {
-			var start []any
-			if f.node != "" {
-				start = append(start, f.node)
-			}
-			for _, column := range ids {
-				start = append(start, series.ID[column])
-			}
-			for i, step := range f.Steps {
-				write(append(start, step, i+1, numberAt(series.Value, i), numberAt(series.Low, i),
-					numberAt(series.High, i)))
-			}
-		}
-	}
-	if err := out.Flush(); err != nil {
-		return fmt.Errorf("%w: %w", errWrite, err)
-	}
-	return nil
-}
-
-// numberAt returns nil for a refused series, and for a model without intervals.
-func numberAt(values []float32, i int) any {
-	if i >= len(values) {
-		return nil
-	}
-	return json.Number(strconv.FormatFloat(float64(values[i]), 'f', -1, 32))
-}
-
-// rowWriter returns a function that writes a row. The buffer's Flush reports any error.
-func rowWriter(out *bufio.Writer, header []string, asJSON bool) func([]any) {
-	if asJSON {
-		lines, object := json.NewEncoder(out), map[string]any{}
-		return func(row []any) {
-			for i, name := range header {
-				object[name] = row[i]
-			}
-			_ = lines.Encode(object)
-		}
-	}
-	table, cells := csvwriter.New(out), make([]string, len(header)) // it adds no buffer of its own
-	_ = table.Write(header)
-	return func(row []any) {
-		for i, value := range row {
-			cells[i] = fmt.Sprint(cmp.Or[any](value, ""))
-		}
-		_ = table.Write(cells)
-	}
 }

@@ -32,9 +32,11 @@ type Command struct {
 	cli.OutputFlag
 	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
 	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
-	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
+	Shared     bool     `help:"Use the federated model, even if the node has a personal model or a mix of forecasts."`
 	NoLog      bool     `help:"Keep the predictions out of the node's prediction log. Use it for what-if rows, because only the first prediction for a row counts."`
 	Next       *int     `help:"Forecast the next N steps of every item, from the node's newest sales." placeholder:"N"`
+	Cover      *string  `help:"Give each item's expected sales, and the stock that lasts the next steps with probability P, such as 0.9 or 90%. Without --next, the period is the model's horizon." placeholder:"P"`
+	OnHand     string   `help:"With --cover: a file with each item's stock on hand. Adds the quantity to order." placeholder:"FILE"`
 	Items      int      `short:"k" default:"10" help:"Number of items to recommend." group:"Recommendations:"`
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
@@ -71,6 +73,8 @@ PNG or JPEG file: choir predict pets cat.jpg.
 With --next, a model that was drafted with --horizon forecasts every item: choir predict quantity
 --next 14 > forecast.csv. In a choir up directory, all shops answer unless you add --node. If the
 model has planned inputs, such as a discount, also pass a file with the item, the date and the plans.
+Add --cover 0.9 for the stock that lasts those steps nine times out of ten, and --on-hand FILE for
+the quantity to order.
 
 A recommender predicts a customer's next purchases for customer=ID, and the items that go with others
 for history="ITEM ITEM". For an event log, pass any of session=ID, customer=ID, search=TERM and
@@ -104,7 +108,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage(c.Name+" is a data file, not a model",
 			"put the model first: choir predict MODEL "+cli.ShellQuote(c.Name))
 	}
-	if err := c.checkEventFlags(); err != nil {
+	if err := cmp.Or(c.checkEventFlags(), c.checkStockFlags()); err != nil {
 		return err
 	}
 	if !c.isModelFile() {
@@ -113,7 +117,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	switch at := slices.IndexFunc(c.Values, isRowsFile); {
-	case c.Next != nil:
+	case c.Next != nil, c.Cover != nil:
 		return c.forecast(ctx, t)
 	case at >= 0 && len(c.Values) == 1:
 		return c.scoreFile(ctx, t, c.Values[0])
