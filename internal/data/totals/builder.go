@@ -160,30 +160,26 @@ func (b *Builder) Table() *Table {
 	t.series = slices.SortedFunc(maps.Values(t.byID), func(a, b *Series) int {
 		return cmp.Or(slices.Compare(a.Names, b.Names), cmp.Compare(a.id, b.id))
 	})
-	t.sumShop(b.sales)
-	t.findShutdowns()
+	t.sumShop()
+	t.findClosures(b.sales)
 	t.sumGroups()
 	t.selectExamples()
 	return t
 }
 
-// sumShop sets the fields that describe the whole shop at each step.
-func (t *Table) sumShop(sales []int) {
-	t.shop, t.closed, t.openSteps = make([]float64, len(sales)), make([]bool, len(sales)), nil
+// sumShop sums all series.
+func (t *Table) sumShop() {
+	t.shop = make([]float64, len(t.arrived))
 	for _, s := range t.series {
 		for _, p := range s.totals {
 			t.shop[int(p.step)-t.first] += max(float64(p.value), 0)
 		}
 	}
-	// A shop that usually has ten lines does not have none by chance.
-	const minBusy = 10
-	sold, open := 0, 0
-	for i, n := range sales {
-		t.closed[i] = t.arrived[i] != 0 && n == 0 && open > 0 && sold >= minBusy*open
-		if t.arrived[i] != 0 && !t.closed[i] {
-			sold, open = sold+n, open+1
+	t.all = &Series{}
+	for i, total := range t.shop {
+		if total > 0 {
+			t.points += t.all.totals.add(t.first+i, float32(total), sum)
 		}
-		t.openSteps = append(t.openSteps, open)
 	}
 }
 

@@ -21,7 +21,7 @@ func (t *Table) Census() Census {
 		}
 		c.Known++
 		for _, s := range t.series {
-			if t.hasExamples(step) && t.IsActive(s, step-leadOf(s.id, step, horizon)) {
+			if t.isOpen(step) && t.IsActive(s, step-leadOf(s.id, step, horizon)) {
 				c.Totals++
 			}
 		}

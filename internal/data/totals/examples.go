@@ -62,26 +62,6 @@ func leadOf(series uint64, step, horizon int) int {
 	return 1 + int(draw(series, step, drawLead)%uint64(horizon))
 }
 
-// findShutdowns marks the closures of over two weeks and ten steps. A shop that has shut down, or
-// has left a combined file, would otherwise teach the model that its usual sales predict zeros.
-func (t *Table) findShutdowns() {
-	maxClosure := max(int(14*day/t.length), 10)
-	t.shutDown = make([]bool, len(t.closed))
-	for from := 0; from < len(t.closed); from++ {
-		to := from
-		for to < len(t.closed) && t.closed[to] {
-			to++
-		}
-		for i := from; i < to; i++ {
-			t.shutDown[i] = to-from > maxClosure
-		}
-		from = to
-	}
-}
-
-// hasExamples reports whether the totals of a step may be examples.
-func (t *Table) hasExamples(step int) bool { return t.isKnown(step) && !t.shutDown[step-t.first] }
-
 func (t *Table) isExample(s *Series, step, horizon int) bool {
 	return draw(s.id, step, drawSample)%t.thinned == 0 && t.IsActive(s, step-leadOf(s.id, step, horizon))
 }
@@ -106,7 +86,7 @@ func (t *Table) makeBlocks() bool {
 	t.blocks = nil
 	rows, horizon := 0, Horizon(t.history)
 	for step := t.first; step < t.End() && rows <= maxExamples; step++ {
-		if !t.hasExamples(step) {
+		if !t.isOpen(step) {
 			continue
 		}
 		n, isValidation := 0, t.splitter(step)

@@ -21,7 +21,8 @@ var spareFits = sync.Pool{New: func() any { return new(fit) }}
 // `floor`, so that returns do not count as negative demand. Put the result back into spareFits.
 func (t *Table) fit(s *Series, origin int, floor float64) *fit {
 	f := spareFits.Get().(*fit)
-	f.from, f.y = max(origin+1-smoothing.Window(t.season), int(s.totals[0].step)), f.y[:0]
+	f.from = t.oldestRead(s, origin)
+	f.y = f.y[:0]
 	for step := f.from; step <= origin; step++ {
 		if t.isOpen(step) {
 			f.y = append(f.y, 0)
@@ -46,7 +47,13 @@ func (t *Table) fit(s *Series, origin int, floor float64) *fit {
 	return f
 }
 
-func (t *Table) isOpen(step int) bool { return t.isKnown(step) && !t.closed[step-t.first] }
+// oldestRead returns the oldest step that a forecast of a series reads.
+func (t *Table) oldestRead(s *Series, origin int) int {
+	return max(origin+1-t.Memory(), int(s.totals[0].step))
+}
+
+// Memory returns the number of steps that smoothing reads.
+func (t *Table) Memory() int { return smoothing.Window(t.season) }
 
 // excess returns by how many typical errors the last known steps exceeded the level.
 func (f *fit) excess(steps int) float64 {
@@ -80,7 +87,7 @@ func (t *Table) shopSeason(origin int) []float64 {
 	if cached, ok := t.seasons.Load(end); ok {
 		return cached.([]float64)
 	}
-	from := max(end-smoothing.Window(t.season), t.first, t.from)
+	from := max(end-t.Memory(), t.first, t.from)
 	var y []float64
 	// A weekday has no sales once it has been closed, or not exported, three times in a row. Only the
 	// first week of a longer closure counts towards that.

@@ -67,7 +67,7 @@ func (r *Recipe) Examples(t *Table) (rows []schemas.Row) {
 	return rows
 }
 
-// Row returns a series' row for any step, without features. Its label is NaN if the step is unknown.
+// Row returns a series' row for any step, without features. Its label is NaN unless the step counts.
 func (r *Recipe) Row(t *Table, s *Series, step int) schemas.Row {
 	total := make(schemas.Row, len(s.row))
 	t.write(total, s, step)
@@ -169,19 +169,25 @@ func (r *Recipe) Naive(t *Table, row schemas.Row) history.Naive {
 	f := t.fit(s, origin, r.low)
 	defer spareFits.Put(f)
 	n.Smoothed = f.At(step - f.from)
-	sum, known, at := 0.0, 0, origin
-	for i, window := range history.AverageWindows {
-		for ; known < window && at >= f.from; at-- {
-			if t.isKnown(at) {
-				sum, known = sum+max(t.Total(s, at), r.low), known+1
-			}
-		}
-		n.Means[i] = sum / float64(known)
+	for i, steps := range history.AverageWindows {
+		n.Means[i] = r.mean(t, s, origin, steps)
 	}
 	then := step - (step-origin+t.season-1)/t.season*t.season
-	n.Seasonal, n.HasSeason = max(t.Total(s, then), r.low), t.isKnown(then) && then >= f.from
+	n.Seasonal, n.HasSeason = max(t.Total(s, then), r.low), t.isOpen(then) && then >= f.from
 	if !n.HasSeason {
 		n.Seasonal = n.Means[slices.Index(history.AverageWindows[:], 7)]
 	}
 	return n
+}
+
+// mean returns a series' mean over that many open steps up to an origin, from its first sale.
+func (r *Recipe) mean(t *Table, s *Series, origin, steps int) float64 {
+	var sum, known float64
+	for at := origin; int(known) < steps && at >= t.oldestRead(s, origin); at-- {
+		if t.isOpen(at) {
+			sum += max(t.Total(s, at), r.low)
+			known++
+		}
+	}
+	return sum / known
 }

@@ -20,12 +20,12 @@ type Table struct {
 	// These slices have one element for each step from Coverage.first.
 	shop      []float64 // the sum of all series
 	closed    []bool    // whether the shop was closed
-	shutDown  []bool    // whether the step lies in a long closure
 	openSteps []int     // the number of known steps so far at which it was not
 
 	// shopPlans holds, by step, each plan that all items share, such as a holiday. Others are nil.
 	shopPlans []map[int]float64
 
+	all     *Series // the sum of all series
 	seasons *seasonCache
 	blocks  []Block
 	thinned uint64 // one in this many totals is an example
@@ -110,9 +110,10 @@ func (t *Table) idle(s *Series, origin int) (steps int, sold bool) {
 	return t.openSteps[min(origin, t.End()-1)-t.first] - t.openSteps[int(s.totals[n-1].step)-t.first], true
 }
 
-// Total returns the total of a step, or NaN if the step is unknown. A nil series has sold nothing.
+// Total returns the total of a step, or NaN if the step does not count; see isOpen. A nil series has
+// sold nothing.
 func (t *Table) Total(s *Series, step int) float64 {
-	if !t.isKnown(step) || step < t.from {
+	if !t.isOpen(step) || step < t.from {
 		return math.NaN()
 	}
 	if s != nil {
