@@ -178,7 +178,7 @@ func (t *Table) sumShop() {
 	t.all = &Series{}
 	for i, total := range t.shop {
 		if total > 0 {
-			t.points += t.all.totals.add(t.first+i, float32(total), sum)
+			t.all.totals.add(t.first+i, float32(total), sum)
 		}
 	}
 }

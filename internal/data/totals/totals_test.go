@@ -177,11 +177,12 @@ func TestQuietShopFollowsTheWholeFile(t *testing.T) {
 	}
 }
 
-func TestLongClosureYieldsNoExamples(t *testing.T) {
+func TestAClosureYieldsNoExamples(t *testing.T) {
 	job := jobOf(t, "1d", "1d", "UTC")
 	own := rowsOf(t, job, daily(0, 30, slices.Repeat([]string{",a,1"}, 10)...)...)
 	// The shop's first day has no earlier sale, so 29 of its open days are examples.
-	for closed, want := range map[int]int{14: 29 + 14, 15: 29} {
+	const want = 29
+	for _, closed := range []int{1, 9, 15} {
 		days := NewDays(job, later)
 		for _, line := range rowsOf(t, job, daily(0, 30+closed, ",b,1")...) {
 			days.Add(line)
