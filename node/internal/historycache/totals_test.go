@@ -69,7 +69,11 @@ func TestTotalsFollowTheLines(t *testing.T) {
 	}
 	ann, err := tables.FindOwner(t.Context(), "ann", false)
 	must(nil, err)
+	withAnn, _ := l.Totals()
 	must(nil, tables.Erase(t.Context(), ann))
+	if withoutAnn, _ := l.Totals(); withoutAnn.mixes == withAnn.mixes {
+		t.Error("the mixes outlived an erasure")
+	}
 	want("an erasure", "[2 8 0 1 2]")
 	must(table.Delete(table.List()[1].ID))
 	want("deleting an import that a later one repeats", "[2 8 0 1 2]")

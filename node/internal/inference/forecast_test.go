@@ -17,6 +17,10 @@ import (
 
 // useForecast makes the server's model a forecast from the given lines of item, at, offer and n.
 func useForecast(t *testing.T, s *Server, lines string, plans ...string) {
+	useForecastWithLoss(t, s, "squared", lines, plans...)
+}
+
+func useForecastWithLoss(t *testing.T, s *Server, loss, lines string, plans ...string) {
 	own := &schemas.Schema{Name: "toy", Unit: "line", Label: "n", History: &schemas.History{
 		By: []string{"item"}, Horizon: "3d", Step: "1d", Totals: true, Plans: plans},
 		Columns: []schemas.Column{{Name: "item", Entity: true}, {Name: "at", Kind: schemas.Time},
@@ -36,7 +40,7 @@ func useForecast(t *testing.T, s *Server, lines string, plans ...string) {
 		t.Fatal(err)
 	}
 	spec := model.MLP(job.Features(), 4)
-	spec.Loss = "squared"
+	spec.Loss = loss
 	network, err := spec.Compile()
 	if err != nil {
 		t.Fatal(err)

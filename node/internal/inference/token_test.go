@@ -90,7 +90,7 @@ func TestPersonalPredictionsNeedAToken(t *testing.T) {
 	s.deps.Personal = func(*model.Model) func([]schemas.Row, []float32) {
 		return func(_ []schemas.Row, outputs []float32) { outputs[0] += 3 }
 	}
-	_, personalID := s.personalModel(s.models()["toy"])
+	_, personalID := s.personalModel(s.models()["toy"], nil)
 	batch := scoring.EncodeRequest(scoring.Request{Model: personalID}, []schemas.Row{{30, 100, 0, 1, 0}})
 	for credentials, want := range map[string]bool{"": false, "Bearer wrong": false, predict: true, full: true} {
 		as := setHeader("Authorization", credentials)

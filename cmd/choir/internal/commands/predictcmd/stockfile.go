@@ -90,7 +90,9 @@ func (f *stockFile) schema(quantity string) *schemas.Schema {
 	s.Ignore = nil
 	s.History = &schemas.History{By: f.release.History.By[:1]}
 	s.Columns = []schemas.Column{{Name: quantity, Kind: schemas.Numeric, Min: -limit, Max: limit},
-		{Name: s.Label, Kind: schemas.Numeric, Max: 1}}
+		{Name: s.Label, Kind: schemas.Numeric, Max: 1},
+		// The parser looks for the ids only if the file lacks the history features.
+		{Name: "absent feature", Kind: schemas.Numeric, Max: 1, FromHistory: true}}
 	for _, name := range idColumns(f.release) {
 		c := f.release.Columns[schemas.ColumnIndex(f.release, name)]
 		c.Keep = true
