@@ -41,6 +41,9 @@ func useForecastWithLoss(t *testing.T, s *Server, loss, lines string, plans ...s
 	}
 	spec := model.MLP(job.Features(), 4)
 	spec.Loss = loss
+	if loss != "squared" {
+		spec.Layers[len(spec.Layers)-1].Units = model.WindowOutputs
+	}
 	network, err := spec.Compile()
 	if err != nil {
 		t.Fatal(err)

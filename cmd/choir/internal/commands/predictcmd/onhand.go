@@ -71,7 +71,7 @@ func (c *Command) readOnHand(
 		return err
 	}
 	f.how.Earlier = rememberedDialect(served.Dialect)
-	f.how.AsIs = false // that flag must not make the parser guess a number format
+	f.how.AsIs = true // other columns are normal, and a row of totals matches no item
 	file, _, err := openRows(ctx, c.OnHand, &f.how, f.schema(onHandColumn))
 	if err != nil {
 		return err

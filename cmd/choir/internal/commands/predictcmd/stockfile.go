@@ -56,11 +56,11 @@ func (f *stockFile) read(warn func(string)) (rows []stockRow, column string, err
 			rows = append(rows, f.parse(s, file, line, row))
 			return nil
 		})
-	// The items of skipped rows count as missing from the file.
-	for _, text := range slices.Concat(skipped.Warnings, skipped.SeparatorWarnings, skipped.First) {
-		if err == nil {
-			warn(text)
-		}
+	for _, text := range slices.Concat(skipped.Warnings, skipped.SeparatorWarnings) {
+		warn(text)
+	}
+	if err == nil && len(skipped.First) > 0 { // a skipped item could pass as out of stock
+		err = errors.New(skipped.First[0])
 	}
 	return rows, column, err
 }
@@ -149,11 +149,9 @@ func (f *stockFile) isOneOf(columns []string) func(name string) bool {
 
 // survey returns, for each of the file's columns, how many more numbers than other values it has.
 func (f *stockFile) survey() (balance map[string]int, _ error) {
-	how := f.how
-	how.AsIs = true // the quantity's name is not known yet
 	balance = map[string]int{}
 	file := new(readers.Scoring)
-	skipped, err := f.kind.ReadForScoring(f.ReadSeeker, f.name, f.schema(onHandColumn), how, file,
+	skipped, err := f.kind.ReadForScoring(f.ReadSeeker, f.name, f.schema(onHandColumn), f.how, file,
 		func(int, schemas.Row) error {
 			for name, text := range cellsOf(file) {
 				switch text = strings.TrimSpace(text); {
@@ -173,6 +171,8 @@ func (f *stockFile) survey() (balance map[string]int, _ error) {
 	case errors.Is(err, validate.ErrOtherRows), err == nil && slices.ContainsFunc(ids, lacks):
 		return nil, fmt.Errorf("%s needs the columns %s", f.name,
 			strings.Join(slices.Concat(ids, []string{onHandColumn}), ", "))
+	case err == nil && len(skipped.First) > 0:
+		return nil, errors.New(skipped.First[0])
 	case err == nil && len(balance) == 0:
 		return nil, fmt.Errorf("%s has no rows", f.name)
 	}
