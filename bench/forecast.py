@@ -12,8 +12,6 @@ from __future__ import annotations
 
 import argparse
 import io
-import json
-import time
 
 import pandas as pd
 from parties import Site
@@ -60,16 +58,11 @@ def rivals(lines: pd.DataFrame, date: pd.Timestamp) -> pd.DataFrame:
 
 
 def served(site: Site, nodes: list[str], date: pd.Timestamp, *flags: str) -> pd.DataFrame:
-    """Returns the forecasts of running nodes, once they have their personal models."""
+    """Returns the forecasts of running nodes."""
     parts = []
     for node in nodes:
         config = ("--config", f"demand/nodes/{node}.yaml")
-        while True:
-            models = json.loads(site.run("node", "status", *config, "-o", "json")).get("personal")
-            if models and not models[0].get("due"):
-                break
-            time.sleep(1)
-        text = site.run("predict", "quantity", "--next", str(HORIZON), *config, *flags)
+        text = site.run("predict", "quantity", "--next", str(HORIZON), "--wait", "10m", *config, *flags)
         parts.append(pd.read_csv(io.StringIO(text), parse_dates=["time"]).assign(node=node))
     rows = pd.concat(parts).rename(columns={"window_low": "low", "window_high": "high"})
     # An export that ends before a closed day makes the forecast start earlier.

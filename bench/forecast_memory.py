@@ -43,7 +43,7 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     start = time.monotonic()
     f.run("try", "lines.csv", *task, "--out", "try")
     print(f"choir try: {time.monotonic() - start:.0f} s", flush=True)
-    trees = {"architecture": {"name": "trees"}, "quantiles": [0.1, 0.9], "minimum_cohort": 1}
+    trees = {"architecture": {"name": "trees"}, "minimum_cohort": 1}
     job = {"name": "demand", "schema": "try/schema.yaml", "every": "24h", "privacy": {"updates": "plain"}}
     f.write("job.yaml", {**job, **trees})
     f.write("c1.yaml", {"name": "c1", "cluster": "chain", "address": free_address(), "dir": "c1"})

@@ -34,7 +34,7 @@ class Chain:
         configs = {path.stem.removeprefix(f"{by}-"): str(path) for path in site.home.glob("chain/nodes/*.yaml")}
         self.configs = {value: configs[str(value)] for value in rows[by].unique()}
         for config in self.configs.values():
-            while not self.is_personalised(config):
+            while "--horizon" not in flags and not self.is_personalised(config):
                 time.sleep(1)
 
     def is_personalised(self, config: str) -> bool:
