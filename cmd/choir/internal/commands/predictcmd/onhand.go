@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
@@ -82,7 +83,7 @@ func (c *Command) readOnHand(
 	}
 	rows, column, err := f.read(func(text string) { fmt.Fprintln(t.Err, "warning:", text) })
 	if err != nil {
-		return err
+		return usererr.WithHint(err, rowsfile.ScoringHint(err))
 	}
 	fmt.Fprintf(t.Err, "read the stock on hand from column %s of %s\n", schemas.Quoted(column), f.name)
 	for _, r := range requests {

@@ -60,7 +60,7 @@ func TestFilesOfStockOnHand(t *testing.T) {
 		{`[{"item": "tea", "left": 3}, {"item": 77, "left": null}]`, "[3 NaN]"},
 		{"item,stock\ntea,\njam,3\n", "[NaN NaN]"},
 		{"item,stock\ntea,\"1,200\"\n77,4\n", "shelf.csv:2"},
-		{"item;stock\ntea;1.200\n77;4\n", "shelf.csv:2"},
+		{"item;stock\ntea;1.200\n77;4\n", "exactly three digits"},
 		{"item,on_hand\ntea,many\n", "shelf.csv:2"},
 		{"item,stock\ntea,3\njam,1\ntea,3\n", `shelf.csv:4: item "tea" is already on line 2`},
 		{"item,price,stock\ntea,9,3\n", "several columns of numbers (price, stock)"},
