@@ -52,8 +52,8 @@ func ParseCover(text string) (float64, error) {
 		p /= 100
 	}
 	if err != nil || !(p > 0 && p < 1) {
-		return 0, fmt.Errorf("is %.40q; expected a probability above 0 and below 1, such as 0.9 or 90%%",
-			text)
+		return 0, fmt.Errorf("is %.40q; expected a probability above 0 and below 1, such as "+
+			"0.9 or 90%%", text)
 	}
 	return p, nil
 }

@@ -9,6 +9,9 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/forecast"
 	"choir.example/internal/predict/scoring"
@@ -137,7 +140,8 @@ func TestTheMixLastsAsLongAsItsTotalsAndRelease(t *testing.T) {
 			wg.Go(func() { all[i], _ = s.models()["toy"].mix() })
 		}
 		wg.Wait()
-		if seen[all[0].Mix] || slices.ContainsFunc(all[:], func(x *servedMix) bool { return *x != *all[0] }) {
+		differs := func(x *servedMix) bool { return x.Mix != all[0].Mix }
+		if seen[all[0].Mix] || slices.ContainsFunc(all[:], differs) {
 			t.Errorf("after %s: want one new mix, got %v", after, all)
 		}
 		seen[all[0].Mix] = true
@@ -166,5 +170,26 @@ func TestStockCoversThePeriod(t *testing.T) {
 		if w.Code != 400 || !strings.Contains(w.Body.String(), "cover ") {
 			t.Errorf("%s: %d %s", query, w.Code, w.Body)
 		}
+	}
+}
+
+func TestTheMixOverGRPC(t *testing.T) {
+	cfg := Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0"}
+	s, c := startGRPC(t, cfg, insecure.NewCredentials())
+	useForecast(t, s, januaryLines())
+	var reply struct {
+		Outputs []struct {
+			Contents struct{ Fp64Contents []float32 }
+		}
+	}
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+string(s.token))
+	err := c.ask(ctx, t, "ModelInfer", `{"modelName":"toy","inputs":[
+		{"name":"item","datatype":"BYTES","shape":[1],"contents":{"bytesContents":["dGVh"]}}]}`, &reply)
+	var got []float32
+	for _, o := range reply.Outputs {
+		got = append(got, o.Contents.Fp64Contents...)
+	}
+	if _, want := askTea(t, s, personalAnswer); err != nil || !slices.Equal(got, want) {
+		t.Errorf("%v (%v), want %v", got, err, want)
 	}
 }

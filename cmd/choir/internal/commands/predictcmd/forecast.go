@@ -39,8 +39,9 @@ func (c *Command) forecast(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage(c.forecastFlag()+" needs a node, because a model file has no sales",
 			"pass the model's name instead of its file")
 	case len(c.Values) > 1, len(c.Values) == 1 && !isRowsFile(c.Values[0]), c.Reasons:
-		return usererr.Usage(c.forecastFlag()+" forecasts all items, and takes at most one file of plans",
-			"for one item or for --reasons, omit that flag and pass the item and the date as KEY=VALUE")
+		return usererr.Usage(
+			c.forecastFlag()+" forecasts all items, and takes at most one file of plans",
+			"for one item or for --reasons, omit it and pass the item and the date as KEY=VALUE")
 	}
 	shops := c.ServingShops()
 	if shops == nil || c.URL != "" {

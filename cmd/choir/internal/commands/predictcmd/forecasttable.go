@@ -27,8 +27,8 @@ func stepLayout(s *schemas.Schema) forecastLayout {
 		columns: []string{totals.TimeColumn(s), "lead", "value", "window_low", "window_high"},
 		rows: func(f *nodeForecast, s scoring.Series) (rows [][]any) {
 			for i, step := range f.Steps {
-				rows = append(rows,
-					[]any{step, i + 1, numberAt(s.Value, i), numberAt(s.Low, i), numberAt(s.High, i)})
+				rows = append(rows, []any{step, i + 1, numberAt(s.Value, i),
+					numberAt(s.Low, i), numberAt(s.High, i)})
 			}
 			return rows
 		}}

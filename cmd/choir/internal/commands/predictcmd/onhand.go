@@ -85,7 +85,8 @@ func (c *Command) readOnHand(
 	if err != nil {
 		return usererr.WithHint(err, rowsfile.ScoringHint(err))
 	}
-	fmt.Fprintf(t.Err, "read the stock on hand from column %s of %s\n", schemas.Quoted(column), f.name)
+	fmt.Fprintf(t.Err, "read the stock on hand from column %s of %s\n",
+		schemas.Quoted(column), f.name)
 	for _, r := range requests {
 		if err := r.selectOnHand(f.name, rows, len(requests) > 1); err != nil {
 			return err
@@ -103,8 +104,8 @@ func rereadable(file io.ReadSeeker, path string) (io.ReadSeeker, error) {
 	return bytes.NewReader(content), err
 }
 
-// selectOnHand keeps the rows of the request's shop. Shops cannot share stock, so each row must name
-// its shop if several are asked.
+// selectOnHand keeps the rows of the request's shop. Shops cannot share stock, so each row must
+// name its shop if several are asked.
 func (r *forecastRequest) selectOnHand(file string, rows []stockRow, severalShops bool) error {
 	node, own := r.ownRows()
 	r.onHand = onHand{}
@@ -119,7 +120,8 @@ func (r *forecastRequest) selectOnHand(file string, rows []stockRow, severalShop
 				"give each row its shop in the column node, or select one shop with --node NAME")
 		case named != "" && node == "":
 			return usererr.WithHint(fmt.Errorf("%s:%d: the row names a node, but the name of this "+
-				"node is unknown", file, row.line), "remove the column node, or use --node instead of --url")
+				"node is unknown", file, row.line),
+				"remove the column node, or use --node instead of --url")
 		case named != "" && !strings.EqualFold(named, names.Display(node)):
 			continue
 		case own != nil && row.shop[own.Column] != "" &&
@@ -131,7 +133,8 @@ func (r *forecastRequest) selectOnHand(file string, rows []stockRow, severalShop
 		if first, listed := r.onHand[idKey(row.id)]; listed {
 			return usererr.WithHint(fmt.Errorf("%s:%d: %s is already on line %d", file, row.line,
 				describeID(r.served.Schema, row.id), first.line),
-				"keep one row per item and shop; if the rows are for different shops, name their column node")
+				"keep one row per item and shop; if the rows are for different shops, "+
+					"name their column node")
 		}
 		r.onHand[idKey(row.id)] = row
 	}
@@ -161,7 +164,8 @@ func (r *forecastRequest) checkOnHand(f *nodeForecast) (unknown int, _ error) {
 			strings.Join(all[:min(len(all), maxBadRowsShown)], "; "))
 	}
 	if len(negative) > 0 {
-		r.warn(file + " has a negative quantity for " + list(negative) + "; the order makes up for it")
+		r.warn(file + " has a negative quantity for " + list(negative) +
+			"; the order makes up for it")
 	}
 	switch {
 	case len(lacking) == 0:
@@ -169,7 +173,8 @@ func (r *forecastRequest) checkOnHand(f *nodeForecast) (unknown int, _ error) {
 		r.warn(file + " has no quantity for " + list(lacking) + "; used 0")
 		return 0, nil
 	default:
-		fmt.Fprintf(r.t.Err, "no order: %s%s has no quantity for %s\n", r.prefix(), file, list(lacking))
+		fmt.Fprintf(r.t.Err, "no order: %s%s has no quantity for %s\n", r.prefix(), file,
+			list(lacking))
 	}
 	return len(lacking), nil
 }

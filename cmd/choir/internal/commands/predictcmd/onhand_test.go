@@ -14,14 +14,15 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// onHandOf reads a file for a number of shops, and returns the first one's quantities of some items.
+// onHandOf reads a file for some shops, and returns the first one's quantities of some items.
 func onHandOf(t *testing.T, by, content string, shops int, items ...string) string {
 	s := &schemas.Schema{Name: "sales", Unit: "line", Label: "quantity", Grow: true, FoldIDs: true,
 		History: &schemas.History{By: []string{by}, Horizon: "3d", Step: "1d", Totals: true},
 		Columns: []schemas.Column{{Name: "at", Kind: schemas.Time},
 			{Name: "quantity", Kind: schemas.Numeric, Max: 9}}}
 	if by == "item" {
-		s.Columns = append(s.Columns, schemas.Column{Name: by, Entity: true, Aliases: []string{"SKU"}})
+		s.Columns = append(s.Columns,
+			schemas.Column{Name: by, Entity: true, Aliases: []string{"SKU"}})
 	}
 	s.Complete()
 	s = scoring.WithTableOptions(s.WithoutKeys(), s)

@@ -113,10 +113,11 @@ func (f *stockFile) findQuantity() (column string, others []string, _ error) {
 		return "", nil, err
 	}
 	var numeric []string
+	joinWords := strings.NewReplacer(" ", "", "_", "", "-", "")
 	others = slices.Sorted(maps.Keys(balance))
 	others = slices.DeleteFunc(others, f.isOneOf(idColumns(f.release)))
 	for _, name := range others {
-		if strings.NewReplacer(" ", "", "_", "", "-", "").Replace(strings.ToLower(name)) == "onhand" {
+		if strings.EqualFold(joinWords.Replace(name), "onhand") {
 			numeric = []string{name}
 			break
 		}
@@ -130,7 +131,8 @@ func (f *stockFile) findQuantity() (column string, others []string, _ error) {
 			onHandColumn)
 	case 1:
 		column = numeric[0]
-		return column, slices.DeleteFunc(others, func(name string) bool { return name == column }), nil
+		others = slices.DeleteFunc(others, func(name string) bool { return name == column })
+		return column, others, nil
 	}
 	return "", nil, fmt.Errorf("%s has several columns of numbers (%.200s); rename the stock on "+
 		"hand to %s", f.name, strings.Join(numeric, ", "), onHandColumn)
