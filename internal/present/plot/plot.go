@@ -19,8 +19,8 @@ import (
 	"fmt"
 	"html"
 	"math"
+	"slices"
 	"strings"
-	"time"
 )
 
 // Chart is a line chart with a common x axis. The legend below it lists each Line and each
@@ -33,7 +33,8 @@ type Chart struct {
 	Marks  []Mark
 	Ticks  Ticks
 
-	Days bool // X values are days since 1970, and the axis shows dates
+	Days  bool // X values are days since 1970, and the axis shows dates
+	Hours bool // with Days: the points are less than a day apart, so a short axis shows hours
 	// MinSpan is the minimum range of the y axis, so that small changes look small. If it is 0, the
 	// lines fill the chart.
 	MinSpan float64
@@ -49,48 +50,10 @@ type Ticks struct {
 	Labels []string
 }
 
-// Line is a series of points, sorted by X. Points that are not finite are skipped.
-type Line struct {
-	Name string // if empty, the line is omitted from the legend
-	X, Y []float64
-	End  bool // highlight the last point with a dot
-
-	Dashed bool // draw the line dashed instead of solid
-
-	Low, High []float64 // a band around Y, such as the spread over several seeds; may be nil
-}
-
 // Level is a dashed horizontal reference line at Y.
 type Level struct {
 	Name string
 	Y    float64
-}
-
-// points returns the points that can be drawn.
-func (l Line) points() (ps [][2]float64) {
-	for i := range min(len(l.X), len(l.Y)) {
-		if drawable(l.X[i]) && drawable(l.Y[i]) {
-			ps = append(ps, [2]float64{l.X[i], l.Y[i]})
-		}
-	}
-	return ps
-}
-
-// band returns the outline of the line's band: the upper edge from left to right, then the lower
-// edge from right to left.
-func (l Line) band() (ps [][2]float64) {
-	n := min(len(l.X), len(l.Y), len(l.Low), len(l.High))
-	for i := range n {
-		if drawable(l.X[i]) && drawable(l.High[i]) && drawable(l.Low[i]) {
-			ps = append(ps, [2]float64{l.X[i], l.High[i]})
-		}
-	}
-	for i := n - 1; i >= 0; i-- {
-		if drawable(l.X[i]) && drawable(l.High[i]) && drawable(l.Low[i]) {
-			ps = append(ps, [2]float64{l.X[i], l.Low[i]})
-		}
-	}
-	return ps
 }
 
 // drawable reports whether a chart can show v. It returns false for NaN, infinity, and values so
@@ -138,6 +101,7 @@ const (
 	legendLeft               = left + 32
 	tickHeight               = 9.0
 	dateWidth, digitWidth    = 52.0, 9.0 // maximum widths of a date label and a digit
+	hourWidth                = 76.0      // maximum width of a date label with hours
 )
 
 // scale maps data values in [low, high] linearly to chart positions in [from, to].
@@ -170,15 +134,13 @@ func (c Chart) SVG() string {
 		fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="end">%s</text>`, left-6, y.at(v)+4,
 			tickLabel(v, step))
 	}
-	xStep := max(niceStep(xHigh-xLow), 1)
-	layout := "2 Jan"
-	if xHigh-xLow > 400 { // days; without the year, dates would repeat
-		layout = "Jan 2006"
-	}
-	for _, v := range ticks(math.Ceil(xLow/xStep)*xStep, xHigh, xStep) {
-		at, text := x.at(v), tickLabel(v, xStep)
-		if c.Days {
-			at, text = min(at, width-dateWidth/2), time.Unix(int64(v)*24*3600, 0).UTC().Format(layout)
+	values, label := c.xTicks(xLow, xHigh)
+	for _, v := range values {
+		at, text := x.at(v), label(v)
+		if c.Hours {
+			at = min(at, width-hourWidth/2)
+		} else if c.Days {
+			at = min(at, width-dateWidth/2)
 		}
 		fmt.Fprintf(&b, `<text x="%.1f" y="%g" text-anchor="middle">%s</text>`, at, height-bottom+18,
 			text)
@@ -269,21 +231,10 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 			c.labelY(m.X, y), anchor, html.EscapeString(m.Text))
 	}
 	for i, l := range c.Lines {
-		if ps := l.band(); len(ps) > 0 {
-			fmt.Fprintf(b, `<polygon class="band k%d" points="%s"/>`, c.colour(i), positions(ps, x, y))
-		}
+		l.drawBand(b, c.colour(i), x, y)
 	}
-	for i := len(c.Lines) - 1; i >= 0; i-- {
-		l := c.Lines[i]
-		points := l.points()
-		fmt.Fprintf(b, `<polyline class="%s" points="%s"/>`, c.lineClass(i), positions(points, x, y))
-		// Draw a dot at the last point if End is set. Also draw it if that is the only point,
-		// because the line would otherwise be invisible.
-		if n := len(points); n == 1 || n > 0 && l.End {
-			p := points[n-1]
-			fmt.Fprintf(b, `<circle class="k%d" cx="%.1f" cy="%.1f" r="3.5"/>`, c.colour(i), x.at(p[0]),
-				y.at(p[1]))
-		}
+	for i, l := range slices.Backward(c.Lines) {
+		l.draw(b, c.lineClass(i), c.colour(i), x, y)
 	}
 }
 
@@ -342,11 +293,11 @@ func (c Chart) labelY(x float64, y scale) float64 {
 func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	xLow, yLow, xHigh, yHigh = math.Inf(1), math.Inf(1), math.Inf(-1), math.Inf(-1)
 	for _, l := range c.Lines {
-		for _, p := range l.points() {
+		for _, p := range slices.Concat(l.segments()...) {
 			xLow, xHigh = min(xLow, p[0]), max(xHigh, p[0])
 			yLow, yHigh = min(yLow, p[1]), max(yHigh, p[1])
 		}
-		for _, p := range l.band() {
+		for _, p := range slices.Concat(l.bands()...) {
 			xLow, xHigh = min(xLow, p[0]), max(xHigh, p[0])
 			yLow, yHigh = min(yLow, p[1]), max(yHigh, p[1])
 		}
@@ -361,7 +312,7 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	if math.IsInf(xLow, 0) {
 		return 0, 0, 0, 0, false
 	}
-	if c.Days && xHigh-xLow < 2 {
+	if c.Days && !c.Hours && xHigh-xLow < 2 {
 		xLow, xHigh = xLow-1, xHigh+1
 	}
 	isShare := yLow >= 0 && yHigh <= 1

@@ -63,7 +63,7 @@ func TestSVG(t *testing.T) {
 // A band is drawn under the lines, surrounds its points, and the axis is long enough for it.
 func TestBand(t *testing.T) {
 	l := Line{Name: "a", X: []float64{0, 1, 2}, Y: []float64{.5, .5, .5},
-		Low: []float64{.4, math.NaN(), .3}, High: []float64{.6, .7, 1}}
+		Low: []float64{.4, .3, math.NaN()}, High: []float64{.6, 1, .7}}
 	svg := Chart{Lines: []Line{l}}.SVG()
 	band, lineAt := strings.Index(svg, `<polygon class="band k0" points="52.0,`),
 		strings.Index(svg, `<polyline class="line s0"`)
@@ -72,8 +72,8 @@ func TestBand(t *testing.T) {
 	}
 	points := strings.Fields(strings.SplitN(svg[band+len(`<polygon class="band k0" points="`):], `"`,
 		2)[0])
-	if strings.Join(points, " ") != "52.0,112.0 388.0,34.0 388.0,170.5 52.0,151.0" {
-		t.Errorf("band %v, want (0, .6), (2, 1), (2, .3), (0, .4) between 0.2 and 1", points)
+	if strings.Join(points, " ") != "52.0,112.0 220.0,34.0 220.0,170.5 52.0,151.0" {
+		t.Errorf("band %v, want (0, .6), (1, 1), (1, .3), (0, .4) between 0.2 and 1", points)
 	}
 	if !strings.Contains(svg, ">1.0<") || !strings.Contains(svg, ">0.2<") {
 		t.Errorf("the axis does not go from 0.2 to 1: %s", svg)
@@ -84,7 +84,7 @@ func TestBand(t *testing.T) {
 func TestSVGLeavesOut(t *testing.T) {
 	whole := line("t", []float64{1, 2, 3}, []float64{.1, .2, .4}, Mark{2, "here"}).SVG()
 	for name, c := range map[string]Chart{
-		"points": line("t", []float64{1, 1.5, 2, 3}, []float64{.1, math.NaN(), .2, .4}, Mark{2, "here"}),
+		"points": line("t", []float64{0, 1, 2, 3}, []float64{math.NaN(), .1, .2, .4}, Mark{2, "here"}),
 		"marks": line("t", []float64{1, 2, 3}, []float64{.1, .2, .4}, Mark{9, "beside"},
 			Mark{2, "here"}),
 	} {
