@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/eval/review"
@@ -73,6 +74,7 @@ func (rs *Rounds) passGate(
 	}
 	own := all[state.Digest(cmd.Variants[0].Blob)].Score
 	own.Log = scorecard.LogOfKind(jobspec.TaskKind(p.spec))
+	own.Mixed = p.Schema.Problem() == schemas.Totals
 	served, evaluated := all[r.blob()]
 	served.Version = r.Version
 	var why *reasons.Reason

@@ -9,6 +9,9 @@ import (
 
 // belowBaseline returns a reason if a model is clearly worse than its baseline, and otherwise nil.
 func belowBaseline(t task.Task, s Score) *reasons.Reason {
+	if s.Mixed {
+		return nil
+	}
 	if s.Log != nil {
 		return belowBasketBaseline(s)
 	}

@@ -52,6 +52,9 @@ type Score struct {
 	// The other fields are needed only for the new model.
 	Baseline baseline.Metrics
 	Log      *scorecard.Log // nil unless the model recommends from baskets or events
+	// Mixed is true for a forecast of totals. Nodes serve it in a mix with their baselines, whose
+	// weights follow their errors, so it is never held for trailing them.
+	Mixed bool
 }
 
 // Served is the served release, evaluated on the same rows as the new model.

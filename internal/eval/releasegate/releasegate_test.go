@@ -40,6 +40,11 @@ func recently(s Score, mean float64) Score {
 	return s
 }
 
+func mixed(s Score) Score {
+	s.Mixed = true
+	return s
+}
+
 func TestCheck(t *testing.T) {
 	serving := func(s Score) *Served { return &Served{Score: s, Version: 1} }
 	good := scoreOf(1, 1, .3)
@@ -57,6 +62,9 @@ func TestCheck(t *testing.T) {
 		"bad, but clearly ahead": {scoreOf(2, -1, 5), serving(scoreOf(3, -1, .3)), ""},
 		"stale after a change":   {recently(good, 2), serving(recently(good, 1)), reasons.WorseOnRecentRows},
 		"as good after a change": {recently(good, 1.05), serving(recently(good, 1)), ""},
+		"a bad first mix":        {mixed(scoreOf(2, -1, .3)), nil, ""},
+		"an equally bad mix":     {mixed(scoreOf(2, -1, .3)), serving(scoreOf(3, -1, .3)), ""},
+		"a noisy later mix":      {mixed(scoreOf(2, 1, 3)), serving(good), reasons.WorseThanServed},
 		"an unevaluated release": {good, serving(Score{}), reasons.NotCompared},
 	} {
 		why := Check(task.ByKind(schemas.Boolean), c.own, c.served)

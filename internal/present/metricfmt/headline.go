@@ -38,6 +38,7 @@ type Headline struct {
 	title, where string // such as "AUC" and "on public rows"
 	reason, fix  string // the fix is empty unless the verdict calls for a warning
 	worse        bool   // whether the reason says that the model is clearly worse
+	fixedMix     bool   // whether nodes measured a forecast of totals; see scorecard.FixedMix
 }
 
 // pickHeadline chooses among a model's results, which are in order of preference. It takes the
@@ -121,6 +122,7 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	}
 	if c := m.LiveScorecard; c != nil {
 		h = cardResult(c, baselineName(c), rows)
+		h.fixedMix = m.Standing.GetTotals()
 	}
 	h.Source, h.where = source, where
 	if h.Baseline == nil { // the node did not remove its mean error
@@ -204,6 +206,8 @@ func (h *Headline) String() string {
 	}
 	text := metric + " " + h.where
 	switch {
+	case h.fixedMix && !h.OffsetRemoved:
+		text += ", mixed with smoothing"
 	case !h.OffsetRemoved, h.Metric == "auc": // an offset does not change a ranking
 	case h.Metric == "accuracy":
 		text += ", adjusted to each node's class frequencies"
@@ -220,6 +224,9 @@ func (h *Headline) String() string {
 	}
 	return text
 }
+
+// IsAdjusted reports whether nodes changed the model's predictions before they scored them.
+func (h *Headline) IsAdjusted() bool { return h.OffsetRemoved || h.fixedMix }
 
 // IsWorse reports whether the verdict is that the model is clearly worse than its baseline.
 func (h *Headline) IsWorse() bool { return h.worse }

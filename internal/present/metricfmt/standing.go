@@ -65,6 +65,7 @@ func StandingOfModel(m *choirv1.ModelOverview) Standing {
 		s.Backtest = &backtestView{t.Metric, float64(t.Value) / 1e6, float64(t.Baseline) / 1e6,
 			t.Rows, t.From}
 		h := backtestResult(t, s.Baskets.Log())
+		h.fixedMix = m.Standing.Totals && t.OnNodes
 		if m.Standing.First {
 			results = append(results, h)
 		} else {
@@ -79,16 +80,12 @@ func StandingOfModel(m *choirv1.ModelOverview) Standing {
 		s.details = append(s.details, h.String())
 	}
 	s.Headline = pickHeadline(append(results, h))
-	if h := s.Headline; m.Standing.GetTotals() && h.Verdict == scorecard.NotBetter && h.Value != nil &&
-		h.Baseline != nil && KeepsUp(*h.Value, *h.Baseline) {
-		h.fix = ""
+	// Each node shifts the weights of its mix to a baseline that does better, so nothing needs a fix.
+	if m.Standing.GetTotals() && s.Headline.Verdict == scorecard.NotBetter {
+		s.Headline.fix = ""
 	}
 	return s
 }
-
-// KeepsUp reports whether the RMSE of a forecast of totals is within 5 % of its baseline's. Such a
-// model starts from a baseline, and steady sales leave nothing to correct, so a tie needs no warning.
-func KeepsUp(model, baseline float64) bool { return model <= 1.05*baseline }
 
 // validationStanding sets Baseline and Baskets. s is nil if the coordinator is too old to send it.
 func validationStanding(s *choirv1.Standing) Standing {
@@ -134,6 +131,7 @@ func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
 	case c != nil:
 		rows = "validation rows"
 		h = cardResult(c, baselineName(c), rows)
+		h.fixedMix = m.Standing.Totals
 	case b.Split == "": // an old coordinator, or trainers that may not measure the primary metric
 		h = figureResult(m.Promised)
 	case b.Metric == "ndcg@10":

@@ -1,21 +1,31 @@
 package metricfmt
 
 import (
+	"strings"
 	"testing"
 
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-func TestOnlyTotalsMayTieWithTheirBaseline(t *testing.T) {
-	for _, c := range []struct {
-		totals bool
-		rmse   int64
-		warns  bool
-	}{{true, 102, false}, {true, 106, true}, {false, 102, true}} {
-		text, _ := StandingOf(&choirv1.Standing{Totals: c.totals, First: true, Backtest: &choirv1.Backtest{
-			Metric: "rmse", Value: c.rmse, Baseline: 100, Rows: 999, Verdict: "not_better"}}).Warning()
-		if (text != "") != c.warns {
-			t.Errorf("%+v: warning %q", c, text)
+func TestOnlyTotalsMayTrailTheirBaseline(t *testing.T) {
+	for _, totals := range []bool{true, false} {
+		behind := &choirv1.Backtest{Metric: "rmse", Value: 120, Baseline: 100, Rows: 999,
+			Verdict: "not_better"}
+		text, _ := StandingOf(&choirv1.Standing{Totals: totals, First: true, Backtest: behind}).Warning()
+		if (text == "") != totals {
+			t.Errorf("totals %v: warning %q", totals, text)
+		}
+	}
+}
+
+func TestNodesFiguresForTotalsNameTheFixedMix(t *testing.T) {
+	card := &choirv1.Scorecard{Metric: "rmse", Model: 90, Baseline: 100, Verdict: "better"}
+	for onNodes, want := range map[bool]int{true: 3, false: 2} { // choir try tests the served mix
+		s := StandingOfModel(&choirv1.ModelOverview{Live: &choirv1.Figure{}, LiveScorecard: card,
+			Standing: &choirv1.Standing{Totals: true, Scorecard: card,
+				Backtest: &choirv1.Backtest{Metric: "rmse", OnNodes: onNodes}}})
+		if text := strings.Join(s.Details(), "\n"); strings.Count(text, "mixed with smoothing") != want {
+			t.Errorf("want %d labels:\n%s", want, text)
 		}
 	}
 }

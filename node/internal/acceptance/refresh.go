@@ -215,7 +215,8 @@ func (e *Evaluator) PersonalModel(m *model.Model) *personal.Model {
 
 // Adapts reports whether the node's settings give a release in use a personal model.
 func (e *Evaluator) Adapts(m *model.Model) bool {
-	return personal.SupportsModel(m) && e.Personalises(e.Basis(m.Name))
+	return personal.SupportsModel(m) && m.Schema.Problem() != schemas.Totals &&
+		e.Personalises(e.Basis(m.Name))
 }
 
 // scoreValidation scores a release, its personal model and the baselines on the validation rows.
@@ -230,7 +231,7 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 	}
 	sheets := []*scorecard.ValidationSheet{s.NewValidationSheet(known), s.NewValidationSheet(known)}
 	p := e.Server.Predictor(m)
-	models := []scorecard.Predictor{scorecard.Shared(p)}
+	models := []scorecard.Predictor{scorecard.FixedMix(m, scorecard.Shared(p))}
 	if own := e.PersonalModel(m); own != nil {
 		models = append(models, scorecard.CrossValidated(p, own))
 	}

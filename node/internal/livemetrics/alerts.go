@@ -68,9 +68,10 @@ func (w *Monitor) baselineAlerts(
 	case newest != nil && (line == nil || !line.Worse):
 		a.Critical, a.Text = true, metricfmt.DescribeWorse(*newest, "on the newest live rows")
 		a.Fix = changedRowsFix
-	case !hasVerdict(line, scorecard.NotBetter),
-		h.Totals && metricfmt.KeepsUp(line.Served, line.Baseline):
+	case !hasVerdict(line, scorecard.NotBetter):
 		return nil
+	case h.Totals && !(line.Worse && line.Source == livequality.SourceLive):
+		return nil // the mix shifts its weights to a baseline that does better
 	default:
 		a.Critical, a.Text = line.Worse, line.String()
 		a.Fix = metricfmt.BaselineFix(line.Log(), line.Served < line.Baseline)

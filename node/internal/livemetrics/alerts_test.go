@@ -70,6 +70,17 @@ func TestAlertsOfAModel(t *testing.T) {
 	}
 }
 
+func TestOnlyTotalsMayTrailTheirBaselineOnValidationRows(t *testing.T) {
+	bad := &livequality.Headline{Source: livequality.SourceValidation, Verdict: scorecard.NotBetter,
+		Metric: "rmse", Served: 3, Baseline: 2, Worse: true}
+	w := &Monitor{Deps: Deps{Now: time.Now}}
+	for _, totals := range []bool{true, false} {
+		if all := w.baselineAlerts(history{Totals: totals}, "m", nil, bad); (all == nil) != totals {
+			t.Errorf("totals %v: %+v", totals, all)
+		}
+	}
+}
+
 func TestClearlyWorseIsCriticalUntilARollback(t *testing.T) {
 	for want, aucs := range map[string][]float64{
 		"days: clearly worse than the baseline":      {.15, .15},

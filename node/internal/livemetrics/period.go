@@ -22,7 +22,7 @@ import (
 const maxRows = 1 << 16
 
 // Period holds the models' scores on the rows that arrived on one day while one release was served.
-// Shared is the score of the federated model.
+// Shared is the score of the federated model; for totals, see scorecard.FixedMix.
 type Period struct {
 	Day     time.Time         `json:"day"` // start of the day in UTC
 	Release uint64            `json:"release"`
@@ -124,7 +124,7 @@ func (g *scorer) measure(
 
 // predictors returns the shared model and its variants, and the indices of two of them.
 func (g *scorer) predictors() (all []scorecard.Predictor, reported, served int) {
-	all = append(all, scorecard.Shared(g.predictor))
+	all = append(all, scorecard.FixedMix(g.release, scorecard.Shared(g.predictor)))
 	if g.prior.offset != nil {
 		reported = len(all)
 		all = append(all, g.prior.offset.Remove(all[0]))
@@ -146,7 +146,7 @@ func (g *scorer) measureRows(
 	}
 	var local scorecard.Predictor
 	if g.local != nil {
-		local = scorecard.Shared(g.local.Predictor())
+		local = scorecard.FixedMix(g.local, scorecard.Shared(g.local.Predictor()))
 	}
 	all, reported, served := g.predictors()
 	sheet, localSheet := g.NewSheet(g.prior.known), alone.NewSheet(&scorecard.Known{})

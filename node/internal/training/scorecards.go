@@ -66,13 +66,16 @@ func (c *scorecards) observe(
 	var scorer scorecard.Scorer
 	scorer.Task, scorer.Stats, scorer.Outputs = loss.Form()
 	sheet := scoreSheet{scorer.NewValidationSheet(c.known),
-		c.personalises && personal.SupportsModel(m)}
+		c.personalises && personal.SupportsModel(m) && s.Schema.Problem() != schemas.Totals}
 	if !jobRows {
 		c.sheets = append(c.sheets, sheet)
 		return nil
 	}
 	var pending []float32
 	scored := func(_ scorecard.Batch, _, out []float32) { pending = pending[copy(out, pending):] }
+	// The loss converts the outputs of a model with an older schema to those of the job's.
+	converted := &model.Model{Network: m.Network, Schema: scorer.Stats.Schema(), Statistics: scorer.Stats}
+	scored = scorecard.FixedMix(converted, scored)
 	if sheet.offsetRemoved {
 		offset := scorer.NewOffset()
 		offset.Add(c.sample, func(b scorecard.Batch, x, out []float32) { loss.Predict(b.Rows, x, out) })

@@ -52,7 +52,7 @@ func (v *jobView) qualityText() (lines []string) {
 		lines = append(lines, v.Variants[0].Name+", as reported by the trainers: "+own)
 	}
 	for _, f := range v.Variants[0].Metrics.Figures {
-		if f.Key == "r2" && f.Millionths < 0 && (v.Headline == nil || !v.Headline.OffsetRemoved) {
+		if f.Key == "r2" && f.Millionths < 0 && (v.Headline == nil || !v.Headline.IsAdjusted()) {
 			lines = append(lines, metricfmt.WorseThanMean)
 		}
 		off := metricfmt.Miscalibrated(float64(f.Millionths) / 1e6)

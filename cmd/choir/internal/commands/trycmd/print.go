@@ -53,6 +53,9 @@ func printResult(w io.Writer, r *tryout.Result) error {
 			return err
 		}
 	}
+	if r.Mix != nil {
+		fmt.Fprintf(w, "\n%s\n", r.Mix.Note())
+	}
 	warnings := r.Warnings()
 	if r.History != nil && r.History.Gain.ClearlyBelow() {
 		warnings = append(warnings, r.HistoryNote())

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+	"choir.example/internal/predict/forecast"
 	"choir.example/internal/predict/personal"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder"
@@ -15,11 +17,12 @@ import (
 )
 
 // firstModel is what the nodes would serve if nothing were ever retrained: the job's first release,
-// and each node's first personal model.
+// and each node's first personal model or mix.
 type firstModel struct {
 	release  *predictor.Release
 	model    *model.Model
 	personal []*personal.Model // by node; nil for a node without one
+	mixes    []*forecast.Mix   // by node; see mixOf
 	encoders vectors.Set
 	repeats  bool // the model also recommends items that a customer already has
 }
@@ -66,6 +69,7 @@ func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel
 		}
 		first.personal = append(first.personal, own)
 	}
+	first.mixes = make([]*forecast.Mix, len(f.Members))
 	first.release, err = predictor.New(m)
 	return first, err
 }
@@ -81,7 +85,10 @@ func (m *firstModel) predict(t *table, node int, q query) (p prediction, _ error
 	}
 	request := predictor.Request{Features: make([]float32, m.model.Network.Inputs())}
 	m.model.Statistics.RowFeatures(rows, request.Features)
-	if own := m.personal[node]; own != nil {
+	if q.table != nil {
+		mix := m.mixOf(node, q.table, rows[0])
+		request.Adjust = func(outputs []float32) { mix.Adjust(rows, outputs) }
+	} else if own := m.personal[node]; own != nil {
 		request.Adjust = func(outputs []float32) { own.Adjust(rows, outputs) }
 	}
 	if t.history != nil && !m.repeats {
@@ -97,4 +104,16 @@ func (m *firstModel) predict(t *table, node int, q query) (p prediction, _ error
 		p.names = label.Categories
 	}
 	return p, err
+}
+
+// mixOf returns a node's mix of totals. It keeps the weights that were known a horizon before the
+// node's first row.
+func (m *firstModel) mixOf(node int, table *totals.Table, row schemas.Row) *forecast.Mix {
+	if m.mixes[node] == nil {
+		schema := m.model.Schema
+		_, step := totals.NewRecipe(schema).Locate(table, row)
+		origin := step - totals.Horizon(schema.History)
+		m.mixes[node] = forecast.New(m.model, m.model.Predictor(), table, origin)
+	}
+	return m.mixes[node]
 }

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 )
 
 // query is a row to predict. For a recommender, it also holds the customer's earlier purchases.
@@ -16,6 +17,7 @@ type query struct {
 	Row
 	features []float64      // nil without history features
 	naive    *history.Naive // nil unless the rows are time series
+	table    *totals.Table  // the node's totals over the whole file; nil unless the row is one
 	customer *customer      // nil unless the label is an item
 	before   int            // number of the customer's purchases before this one
 	stored   int            // number of the customer's earlier purchases that the node has imported

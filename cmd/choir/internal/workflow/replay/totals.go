@@ -75,7 +75,7 @@ func (f *File) eachTotal(lines []timedRow, each func(q query, start float64)) er
 	for _, row := range recipe.Examples(table) {
 		series, step := recipe.Locate(table, row)
 		q := query{Row: slices.Clone(attributes[series]), features: slices.Clone(features(row)),
-			naive: new(recipe.Naive(table, row))}
+			naive: new(recipe.Naive(table, row)), table: table}
 		// As elsewhere in a replay, a label above the schema's range counts in full.
 		q.Row[t.label] = schemas.ToText(label, []float64{max(table.Total(series, step), label.Min)})
 		q.Row[date] = table.Date(step)

@@ -33,7 +33,7 @@ func candidates(d *dataset.Dataset) []candidate {
 		all = append(all, trees)
 	}
 	if d.Schema.Problem() == schemas.Totals { // only trees learn a correction to the smoothed forecast
-		all = all[len(all)-1:]
+		return all[len(all)-1:] // the intervals come from each node's mix
 	}
 	if d.LabelKind() == schemas.Numeric {
 		for i := range all {

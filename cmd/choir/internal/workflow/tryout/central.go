@@ -52,7 +52,7 @@ func (t *trial) runLocal(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	predict := scorecard.Shared(p)
+	predict := n.predictor(m.Model)
 	t.local[i] = &localResult{s.test(n, predict), s.validation(n, predict),
 		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.MinEffect()}
 	return nil

@@ -13,13 +13,19 @@ func (t *trial) evaluate(s scorer) *Model {
 		ReleasedRound:  cmp.Or(t.federated.ReleasedRound, t.federated.Rounds),
 		scorer:         s,
 		federatedCurve: t.federated.Validation, pooledCurve: t.pooled.curve, local: t.local}
-	p, pooledPredictor := shared.Predictor(), cmp.Or(t.pooled.Model, shared).Predictor()
+	p := shared.Predictor()
 	var local, pooled, validation []scorecard.Scores
 	for i := range t.nodes {
 		n := &t.nodes[i]
 		served, tested := scorecard.Served(p, t.personal[i]), m.test(n, scorecard.Shared(p))
 		m.sharedScores = append(m.sharedScores, tested)
-		if t.personal[i] != nil {
+		validated := scorecard.CrossValidated(p, t.personal[i])
+		if mix := n.mix(shared); mix != nil {
+			m.mixes = append(m.mixes, mix)
+			served = scorecard.Mixed(p, mix)
+			validated = served
+			tested = m.test(n, served)
+		} else if t.personal[i] != nil {
 			m.personalised, tested = true, m.test(n, served)
 		}
 		if m.local[i] == nil {
@@ -29,8 +35,8 @@ func (t *trial) evaluate(s scorer) *Model {
 		}
 		m.predictors, m.servedScores = append(m.predictors, served), append(m.servedScores, tested)
 		local = append(local, m.local[i].test)
-		validation = append(validation, m.validation(n, scorecard.CrossValidated(p, t.personal[i])))
-		pooled = append(pooled, m.test(n, scorecard.Shared(pooledPredictor)))
+		validation = append(validation, m.validation(n, validated))
+		pooled = append(pooled, m.test(n, n.predictor(cmp.Or(t.pooled.Model, shared))))
 		m.Nodes = append(m.Nodes, Node{Name: n.name, Rows: len(n.train), TestRows: len(n.test),
 			Federated: scorecard.Combine(labelTask, tested), Local: scorecard.Combine(labelTask, local[i])})
 	}

@@ -165,7 +165,7 @@ func (r *Result) scoreServed(
 		return err
 	}
 	r.task = by.Task
-	served := scorecard.Served(p, own)
+	served := scorecard.FixedMix(m, scorecard.Served(p, own))
 	b := &Model{Name: r.Best, scorer: by, Nodes: make([]Node, 1), personalised: own != nil,
 		predictors:   []scorecard.Predictor{served},
 		servedScores: []scorecard.Scores{by.test(n, served)},

@@ -82,6 +82,9 @@ func (r *Result) SplitNotes() (all []string) {
 		all = append(all, "The first test rows have shorter lead times, so that no forecast starts "+
 			"within the training period.")
 	}
+	if r.Release != nil && !r.Release.Recorded && s.Problem() == schemas.Totals {
+		all = append(all, "Each model is mixed with smoothing in equal parts.")
+	}
 	if r.Totals != nil && r.OneShop && r.Hypothetical == nil {
 		all = append(all, fmt.Sprintf("There is no hypothetical federation: it needs at most %d totals, "+
 			"of series that cover the same period.", maxHypotheticalTotals))

@@ -2,14 +2,15 @@ package tryout
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
-	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/plot"
-	"choir.example/model"
 )
 
 // Chart plots the errors at all lead times.
@@ -63,26 +64,28 @@ func (m *Model) largestSeries(f *fleet) (charts []plot.Chart) {
 }
 
 func (m *Model) seriesChart(recipe *totals.Recipe, p plottedSeries, horizon int) plot.Chart {
-	actual, forecast := plot.Line{Name: "actual"}, plot.Line{Name: "forecast with 80 % interval"}
-	var batch scorecard.Batch
+	actual := plot.Line{Name: "actual"}
+	forecast := plot.Line{Name: "forecast with 80 % interval"}
+	var rows []schemas.Row
 	for step := p.from; step <= p.origin+horizon; step++ {
-		x := p.table.EpochDays(step)
-		actual.X, actual.Y = append(actual.X, x), append(actual.Y, p.table.Total(p.Series, step))
+		actual.X = append(actual.X, p.table.EpochDays(step))
+		actual.Y = append(actual.Y, p.table.Total(p.Series, step))
 		if step > p.origin {
-			row := recipe.Row(p.table, p.Series, step)
-			recipe.FillAt(p.table, row, step-p.origin)
-			row[m.data.Schema.LabelPlace()] = 0 // may be unknown, and the score is not used
-			batch.Rows, forecast.X = append(batch.Rows, row), append(forecast.X, x)
+			rows = append(rows, m.forecastRow(recipe, p.table, p.Series, p.origin, step))
 		}
 	}
-	m.Score(batch, func(b scorecard.Batch, x, outputs []float32) {
-		m.predictors[p.node](b, x, outputs)
-		answer := m.Task.Answer(model.Thresholds{}, outputs)
-		forecast.Y = append(forecast.Y, answer[0].Numbers...)
-		for ends := range slices.Chunk(answer[1].Numbers, 2) {
-			forecast.Low, forecast.High = append(forecast.Low, ends[0]), append(forecast.High, ends[1])
+	for i, value := range m.forecasts(p.node, rows) {
+		step := p.origin + 1 + i
+		low, high := m.mixes[p.node].Window(rows[i], value)
+		if step < p.table.End() && math.IsNaN(p.table.Total(p.Series, step)) { // closed or unknown
+			value, low, high = math.NaN(), math.NaN(), math.NaN()
 		}
-	})
-	return plot.Chart{Title: strings.Join(p.Names, ", "), Days: true,
-		XLabel: "forecast after " + p.table.Date(p.origin), Lines: []plot.Line{forecast, actual}}
+		forecast.X = append(forecast.X, p.table.EpochDays(step))
+		forecast.Y = append(forecast.Y, value)
+		forecast.Low = append(forecast.Low, low)
+		forecast.High = append(forecast.High, high)
+	}
+	_, step := schemas.HorizonAndStep(m.data.Schema.History)
+	return plot.Chart{Title: strings.Join(p.Names, ", "), Days: true, Hours: step < 24*time.Hour,
+		XLabel: "forecast from " + p.table.Date(p.origin+1), Lines: []plot.Line{forecast, actual}}
 }

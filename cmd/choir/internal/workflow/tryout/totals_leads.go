@@ -63,15 +63,21 @@ func (m *Model) errorsByLead(f *fleet, seed uint64) *ByLead {
 	return by
 }
 
+// testedLeads returns the horizon in steps, or the longest test period if that is shorter.
+func (f *fleet) testedLeads(recipe *totals.Recipe) (leads int) {
+	for _, n := range f.evaluated {
+		table, origin := n.testPeriod(recipe)
+		leads = max(leads, table.End()-1-origin)
+	}
+	return min(leads, totals.Horizon(f.data.Schema.History))
+}
+
 // leadSamples returns the longest lead time that can be tested, and for each node a sample of the
 // test totals that allow it: the origin follows the training period and the series' first sale.
 func (f *fleet) leadSamples(
 	recipe *totals.Recipe, rng *rand.Rand,
 ) (samples [][]*record, leads int) {
-	for _, n := range f.evaluated {
-		table, origin := n.testPeriod(recipe)
-		leads = min(max(leads, table.End()-1-origin), totals.Horizon(f.data.Schema.History))
-	}
+	leads = f.testedLeads(recipe)
 	for _, n := range f.evaluated {
 		table, origin := n.testPeriod(recipe)
 		fair := slices.DeleteFunc(slices.Clone(n.testRecords), func(r *record) bool {

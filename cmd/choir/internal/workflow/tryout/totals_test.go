@@ -153,7 +153,7 @@ func TestTotalsAreScoredByLeadAndPlotted(t *testing.T) {
 	}
 	top := r.largestSeries[0]
 	if f := top.Lines[0]; len(r.largestSeries) != 6 || top.Title != "<i7>" || len(f.High) != 7 ||
-		math.Abs(f.Y[6]-129) > 9 || !strings.HasSuffix(top.XLabel, day(52-730)) {
+		math.Abs(f.Y[6]-129) > 9 || !strings.HasSuffix(top.XLabel, "from "+day(53-730)) {
 		t.Errorf("%+v", top)
 	}
 	var page strings.Builder

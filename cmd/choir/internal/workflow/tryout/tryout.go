@@ -14,7 +14,8 @@
 // A schema with baskets has one model, which package basket trains and evaluates on later baskets
 // or, for an event log, on later events.
 //
-// With totals, the rows are each node's totals per step, and the model is trees.
+// With totals, the rows are each node's totals per step, and the model is trees. Every model is tested in
+// the mix that a node would serve; see package forecast.
 //
 // CompareRelease gives the same verdict for the release that one real node serves.
 package tryout
@@ -30,6 +31,7 @@ import (
 	"choir.example/internal/data/validate"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
+	"choir.example/internal/predict/forecast"
 	"choir.example/internal/present/plot"
 	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder/vectors"
@@ -98,6 +100,7 @@ type Result struct {
 	Split  Split   `json:"test"`
 	Series *Series `json:"series,omitempty"`
 	Totals *Totals `json:"totals,omitempty"`
+	Mix    *Mix    `json:"mix,omitempty"` // only for totals
 	// BestLocal holds the best metrics that the nodes reach without a federation.
 	BestLocal Metrics `json:"best_alone"`
 	Outcome   Outcome `json:"outcome"`
@@ -176,12 +179,13 @@ type Model struct {
 	candidate candidate
 	// The slices below are indexed by node.
 	//
-	// `predictors` holds each node's personal model, or the federated model if the node has none.
+	// `predictors` holds each node's personal model or mix, or else the federated model.
 	predictors   []scorecard.Predictor
 	servedScores []scorecard.Scores // test scores of the model that each node would serve
 	sharedScores []scorecard.Scores // test scores of the federated model without personalisation
 	local        []*localResult
-	personalised bool // at least one node has a personal model
+	mixes        []*forecast.Mix // only for totals
+	personalised bool            // at least one node has a personal model
 	// The primary metric on the validation rows after each round.
 	federatedCurve, pooledCurve []simulate.Validation
 }
@@ -230,6 +234,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	r.Unsure = r.BestModel.suggestUnsure(f.deployed().evaluated)
 	if r.Totals != nil {
 		r.Series.ByLead = r.BestModel.errorsByLead(f.deployed(), c.Seed)
+		r.Mix = r.BestModel.describeMix(f.deployed(), c.Seed)
 		r.largestSeries = r.BestModel.largestSeries(f.deployed())
 	}
 	if c.Schema.History != nil {

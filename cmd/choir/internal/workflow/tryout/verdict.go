@@ -212,10 +212,9 @@ func (r *Result) Reason() string {
 			"classes. Try again with more rows.", scorecard.MinGroups)
 	case r.Outcome == tooFewRows:
 		return "Try again with more rows."
-	case r.Outcome == baselineWins && r.BestModel.data.Schema.Problem() == schemas.Totals &&
-		!r.GainOverBaseline.ClearlyBelow():
-		return trivial + " The model corrects exponential smoothing, and found little to correct. " +
-			"Inputs that are planned in advance, such as discounts, may help."
+	case r.Outcome == baselineWins && r.BestModel.data.Schema.Problem() == schemas.Totals:
+		return trivial + " Nodes serve a mix that includes simple forecasts, and the trees add little " +
+			"to them. Inputs that are planned in advance, such as discounts, may help."
 	case r.Outcome == baselineWins && r.Series != nil && r.BestModel.data.Schema.History != nil:
 		return trivial + " Use the baseline, or add columns that explain the " +
 			"changes, such as prices and promotions."
