@@ -10,8 +10,8 @@ import (
 // Mixed returns the predictor of a node that serves totals with the given mix.
 func Mixed(p task.Predictor, mix *forecast.Mix) Predictor { return adjusted(Shared(p), mix.Adjust) }
 
-// FixedMix mixes a forecast of totals with smoothing, in equal parts. A node's own weights must not
-// leave it, so it reports the results of this mix instead. For other models, FixedMix returns `shared`.
+// FixedMix mixes a forecast of totals with the weights that all nodes start from. A node's own must
+// not leave it, so it reports the results of this mix instead. Other models stay as they are.
 func FixedMix(m *model.Model, shared Predictor) Predictor {
 	if m.Schema.Problem() != schemas.Totals {
 		return shared

@@ -55,9 +55,11 @@ func SupportsSchema(s *schemas.Schema) bool {
 	return kind == schemas.Boolean || kind == schemas.Category || kind == schemas.Numeric
 }
 
-// SupportsModel reports whether a personal model can be built from the release m.
+// SupportsModel reports whether a personal model can be built from the release m. For totals, a
+// node serves the mix of package forecast instead.
 func SupportsModel(m *model.Model) bool {
-	return SupportsSchema(m.Schema) && m.External == nil && labelOf(m).outputsMatch()
+	return SupportsSchema(m.Schema) && m.Schema.Problem() != schemas.Totals && m.External == nil &&
+		labelOf(m).outputsMatch()
 }
 
 // Adjust converts the release's outputs for rows into the personal model's outputs, in place. It

@@ -207,7 +207,7 @@ func (h *Headline) String() string {
 	text := metric + " " + h.where
 	switch {
 	case h.fixedMix && !h.OffsetRemoved:
-		text += ", mixed with smoothing"
+		text += ", with fixed mix weights"
 	case !h.OffsetRemoved, h.Metric == "auc": // an offset does not change a ranking
 	case h.Metric == "accuracy":
 		text += ", adjusted to each node's class frequencies"

@@ -24,7 +24,7 @@ func TestNodesFiguresForTotalsNameTheFixedMix(t *testing.T) {
 		s := StandingOfModel(&choirv1.ModelOverview{Live: &choirv1.Figure{}, LiveScorecard: card,
 			Standing: &choirv1.Standing{Totals: true, Scorecard: card,
 				Backtest: &choirv1.Backtest{Metric: "rmse", OnNodes: onNodes}}})
-		if text := strings.Join(s.Details(), "\n"); strings.Count(text, "mixed with smoothing") != want {
+		if text := strings.Join(s.Details(), "\n"); strings.Count(text, "fixed mix weights") != want {
 			t.Errorf("want %d labels:\n%s", want, text)
 		}
 	}

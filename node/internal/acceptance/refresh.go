@@ -215,8 +215,7 @@ func (e *Evaluator) PersonalModel(m *model.Model) *personal.Model {
 
 // Adapts reports whether the node's settings give a release in use a personal model.
 func (e *Evaluator) Adapts(m *model.Model) bool {
-	return personal.SupportsModel(m) && m.Schema.Problem() != schemas.Totals &&
-		e.Personalises(e.Basis(m.Name))
+	return personal.SupportsModel(m) && e.Personalises(e.Basis(m.Name))
 }
 
 // scoreValidation scores a release, its personal model and the baselines on the validation rows.

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/predict/forecast"
 	"choir.example/node/internal/recorder"
 )
 
@@ -19,6 +20,8 @@ type recording struct {
 	recorder.Served
 	scorer   scorecard.Scorer
 	answered int // number of entries that have their predictions
+	// `inputs` is parallel to the entries, and keeps the features that the log of totals drops.
+	inputs []schemas.Row
 }
 
 // startRecording copies the inputs of p, which must have their history features and their original
@@ -45,7 +48,7 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 	if b.Rows == nil {
 		return nil
 	}
-	return &recording{Served: recorder.Served{Batch: b, By: m.model, To: table},
+	return &recording{Served: recorder.Served{Batch: b, By: m.model, To: table}, inputs: p.rows,
 		scorer: scorecard.Scorer{Stats: m.model.Statistics, Outputs: m.model.Network.Outputs()}}
 }
 
@@ -138,9 +141,14 @@ func (r *recording) omit(refused map[int]string) {
 func (r *recording) adjust(outputs []float32, personal func(outputs []float32)) {
 	width := r.scorer.Outputs
 	entries := r.Entries[r.answered:][:len(outputs)/width]
+	shared := outputs
+	if r.Schema.Problem() == schemas.Totals { // see scorecard.FixedMix
+		shared = slices.Clone(outputs)
+		forecast.Public(r.By)(r.inputs[r.answered:][:len(entries)], shared)
+	}
 	r.answered += len(entries)
 	for i := range entries {
-		entries[i].Shared = r.scorer.Answer(outputs[i*width:][:width])
+		entries[i].Shared = r.scorer.Answer(shared[i*width:][:width])
 	}
 	if personal == nil {
 		return

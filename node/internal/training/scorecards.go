@@ -66,7 +66,7 @@ func (c *scorecards) observe(
 	var scorer scorecard.Scorer
 	scorer.Task, scorer.Stats, scorer.Outputs = loss.Form()
 	sheet := scoreSheet{scorer.NewValidationSheet(c.known),
-		c.personalises && personal.SupportsModel(m) && s.Schema.Problem() != schemas.Totals}
+		c.personalises && personal.SupportsModel(m)}
 	if !jobRows {
 		c.sheets = append(c.sheets, sheet)
 		return nil

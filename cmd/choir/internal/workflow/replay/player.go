@@ -25,7 +25,7 @@ type Batch struct {
 // predictions for each period.
 type Player struct {
 	*Fleet
-	first    *firstModel
+	first    *frozenRelease
 	firstRun Activity // the job's first run
 	periods  []*Period
 	orders   []*orders    // by node; nil unless the model recommends from a purchase log
@@ -77,7 +77,7 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 	if p.firstRun.Release == 0 {
 		return fmt.Errorf("%w: %s", ErrNoRelease, p.firstRun.Reason)
 	}
-	p.first, err = p.loadFirstModel(ctx, p.firstRun.Release)
+	p.first, err = p.freezeRelease(ctx, p.firstRun.Release)
 	return err
 }
 
@@ -136,7 +136,13 @@ func (p *Player) record(
 	} else if batch.times != nil {
 		times = batch.times[node]
 	}
-	served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
+	var served []prediction
+	var pending []pendingFeedback
+	if batch.totals != nil {
+		served, err = p.forecast(ctx, node, queries)
+	} else {
+		served, pending, err = p.predict(ctx, node, queries, p.first.repeats)
+	}
 	if err != nil || p.orders != nil { // its predictions for single rows only carry the feedback
 		return pending, err
 	}

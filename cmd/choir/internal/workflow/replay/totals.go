@@ -2,6 +2,9 @@ package replay
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -137,6 +140,30 @@ func (t *table) planSetter(
 			r[p.field] = p.texts[total[p.place]]
 		}
 	}
+}
+
+// forecast returns what a node would serve for some totals. A mix reads the sales up to each
+// forecast's origin, which the node has not received yet, so the replay mixes the node's release.
+func (f *Fleet) forecast(ctx context.Context, node int, queries []query) ([]prediction, error) {
+	var served struct{ Versions [1]json.Number }
+	if err := f.call(ctx, node, "", nil, &served); err != nil {
+		return nil, err
+	}
+	version, err := served.Versions[0].Int64()
+	if err != nil {
+		return nil, fmt.Errorf("read the release of %s: %w", f.Members[node].Name, err)
+	}
+	release, err := f.freezeRelease(ctx, uint64(version))
+	if err != nil {
+		return nil, err
+	}
+	predictions := make([]prediction, len(queries))
+	for i, q := range queries {
+		if predictions[i], err = release.predict(f.table, node, q); err != nil {
+			return nil, err
+		}
+	}
+	return predictions, nil
 }
 
 // overlap starts an import with the last line of the previous one, as overlapping exports do. The

@@ -63,7 +63,7 @@ func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
 	const change = 30
 	same, changed := readLines(t, linesSchema, 99, 20), readLines(t, linesSchema, change, 20)
 	inputs := func(q query) string { return fmt.Sprint(q.Row[:5], q.features, *q.naive) }
-	arrived, zeros := "", 0
+	arrived, open := "", 0
 	for i, b := range same.periods {
 		for k, q := range b.totals[1].queries {
 			day := 0
@@ -75,9 +75,10 @@ func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
 				(inputs(q) == inputs(other)) != (origin < change) {
 				t.Fatalf("the node has %s, and forecasts\n%s\n%s", arrived, inputs(q), inputs(other))
 			}
-			if day%7 == 6 && q.Row[5] == "0" {
-				zeros++
-			} else if q.Row[5] != "6" || (q.Row[4] == "TRUE") != (day%5 == 0) {
+			if day >= 3 { // earlier totals may have no origin
+				open++
+			}
+			if day%7 == 6 || q.Row[5] != "6" || (q.Row[4] == "TRUE") != (day%5 == 0) {
 				t.Fatalf("wrong total or plan: %v", q.Row)
 			}
 		}
@@ -85,8 +86,8 @@ func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
 			arrived = line[0]
 		}
 	}
-	if zeros != 5*6 || !strings.HasPrefix(arrived, dateOf(38)) {
-		t.Errorf("%d zeros; the last line to arrive is of %s", zeros, arrived)
+	if open != 33*6 || !strings.HasPrefix(arrived, dateOf(38)) {
+		t.Errorf("%d totals; the last line to arrive is of %s", open, arrived)
 	}
 }
 
@@ -100,8 +101,40 @@ func TestReplayOfTotals(t *testing.T) {
 		r, err := Run(testseed.Context(t), readLines(t, linesSchema, 99, 33),
 			Config{Job: job, Feedback: true})
 		must(t, err)
-		if r.Rows != 8*12 || r.Feedback || r.Baseline["rmse"] > 1e-3 || r.Served["rmse"] > 1 {
+		if r.Rows != 7*12 || r.Feedback || r.Baseline["rmse"] > 1e-3 || r.Served["rmse"] > 1 {
 			t.Errorf("%s: %v", r.Summary(), r.MetricRows())
+		}
+	})
+}
+
+func TestReplayScoresTheMix(t *testing.T) {
+	tier.Long.Require(t)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 366 * Day)
+		ctx := testseed.Context(t)
+		schema, job := readJob(t, linesSchema, fewTrees)
+		f := readLines(t, linesSchema, 30, 33)
+		p, err := NewPlayer(ctx, schema, f.nodes, Config{Job: job})
+		must(t, err)
+		defer p.Close()
+		must(t, p.Begin(ctx, f.periods[:f.first]))
+		scored, err := p.Play(ctx, f.periods[f.first], false)
+		must(t, err)
+		queries := f.periods[f.first].totals[1].queries
+		mixed := false
+		for i, a := range scored.answers[1] {
+			q := queries[i]
+			q.table = nil
+			trees, err := p.first.predict(p.table, 1, q)
+			must(t, err)
+			served := a.by[servedModel].values[0]
+			mixed = mixed || served != trees.values[0]
+			if first := a.by[frozenModel].values[0]; served != first {
+				t.Errorf("before any retraining, %v is served, but the first model says %v", served, first)
+			}
+		}
+		if !mixed {
+			t.Error("the replay scores the trees alone")
 		}
 	})
 }

@@ -83,7 +83,7 @@ func (r *Result) SplitNotes() (all []string) {
 			"within the training period.")
 	}
 	if r.Release != nil && !r.Release.Recorded && s.Problem() == schemas.Totals {
-		all = append(all, "Each model is mixed with smoothing in equal parts.")
+		all = append(all, "Each model is mixed with fixed weights, not with the node's own.")
 	}
 	if r.Totals != nil && r.OneShop && r.Hypothetical == nil {
 		all = append(all, fmt.Sprintf("There is no hypothetical federation: it needs at most %d totals, "+

@@ -14,8 +14,8 @@ import (
 // maxCoveredTotals bounds the totals on which coverage is measured.
 const maxCoveredTotals = 100_000
 
-// Coverage says how often the mix's intervals and stock covered the sales of the test period.
-type Coverage struct {
+// MixCoverage says how often the mix's intervals and stock covered the sales of the test period.
+type MixCoverage struct {
 	// Interval is the share of the totals that lay within their 80 % interval.
 	Interval float64 `json:"interval"`
 	Totals   int     `json:"totals"`
@@ -33,9 +33,9 @@ type StockCoverage struct {
 
 // coverage cuts each node's test period into consecutive periods, and forecasts each from its start.
 // It returns nil if there is nothing to forecast.
-func (m *Model) coverage(f *fleet, seed uint64) *Coverage {
+func (m *Model) coverage(f *fleet, seed uint64) *MixCoverage {
 	recipe := totals.NewRecipe(f.data.Schema)
-	c := &Coverage{Steps: f.testedLeads(recipe),
+	c := &MixCoverage{Steps: f.testedLeads(recipe),
 		Stock: []StockCoverage{{Probability: .8}, {Probability: .9}, {Probability: .95}}}
 	rng := rand.New(rand.NewPCG(seed, 3))
 	share := maxCoveredTotals * float64(f.totals.Used) / float64(f.totals.Totals*len(f.data.TestRows))
@@ -79,7 +79,7 @@ func (m *Model) period(
 }
 
 // count adds one series' period to c, whose shares are still counts. `covers` is parallel to c.Stock.
-func (c *Coverage) count(
+func (c *MixCoverage) count(
 	mix *forecast.Mix, covers []forecast.Cover, rows []schemas.Row, values, sold []float64,
 ) {
 	if len(rows) == 0 {
@@ -101,7 +101,7 @@ func (c *Coverage) count(
 	c.Periods++
 }
 
-func (c *Coverage) note() string {
+func (c *MixCoverage) note() string {
 	s := c.Stock
 	return fmt.Sprintf("The 80 %% interval covered %s of %s.\n"+
 		"The stock for --cover %v, %v and %v lasted in %s, %s and %s of %s of %s.",

@@ -15,7 +15,7 @@ import (
 type Mix struct {
 	// Weights are those at the start of the test period.
 	Weights  []NodeWeights `json:"weights"`
-	Coverage *Coverage     `json:"coverage,omitempty"` // nil if no series was on sale
+	Coverage *MixCoverage  `json:"coverage,omitempty"` // nil if no series was on sale
 }
 
 // NodeWeights holds the weights of one node's mix.
@@ -26,7 +26,7 @@ type NodeWeights struct {
 
 // mix returns the node's mix of a model at the start of its test period, or nil without totals.
 func (n *node) mix(m *model.Model) *forecast.Mix {
-	if n.testRecords[0].table == nil {
+	if len(n.testRecords) == 0 || n.testRecords[0].table == nil {
 		return nil
 	}
 	table, origin := n.testPeriod(totals.NewRecipe(m.Schema))
@@ -95,7 +95,7 @@ func (x *Mix) Table() [][]any {
 	if len(x.Weights) == 1 {
 		return nil
 	}
-	rows := [][]any{{"node", "model", "smoothing", "average", "last year"}}
+	rows := [][]any{{"node", "model", "smoothing", "mean of 7 steps", "last year"}}
 	for _, w := range x.Weights {
 		rows = append(rows, []any{names.Display(w.Node), percent(w.Model), percent(w.Smoothing),
 			percent(w.Average), percent(w.LastYear)})

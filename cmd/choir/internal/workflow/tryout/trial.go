@@ -143,7 +143,7 @@ func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err erro
 func (t *trial) personalise(ctx context.Context) error {
 	shared := t.federated.model
 	t.personal = make([]*personal.Model, len(t.nodes))
-	if !t.job.Personalises() || shared.Schema.Problem() == schemas.Totals { // see node.mix
+	if !t.job.Personalises() {
 		return nil
 	}
 	var g errgroup.Group

@@ -16,9 +16,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// firstModel is what the nodes would serve if nothing were ever retrained: the job's first release,
-// and each node's first personal model or mix.
-type firstModel struct {
+// frozenRelease is what the nodes would serve if nothing were retrained from now on: a release, and
+// each node's personal model or mix.
+type frozenRelease struct {
 	release  *predictor.Release
 	model    *model.Model
 	personal []*personal.Model // by node; nil for a node without one
@@ -32,8 +32,8 @@ type personalModels interface {
 	PersonalModel(name string) *personal.Model
 }
 
-// loadFirstModel downloads and loads the variant of the given release that nodes serve.
-func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel, error) {
+// freezeRelease downloads and loads the variant of the given release that nodes serve.
+func (f *Fleet) freezeRelease(ctx context.Context, version uint64) (*frozenRelease, error) {
 	var file []byte
 	err := f.Retry(ctx, func(ctx context.Context) error {
 		r, err := f.Operator().GetRelease(ctx,
@@ -47,7 +47,7 @@ func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("fetch the first model: %w", err)
+		return nil, fmt.Errorf("fetch release %d: %w", version, err)
 	}
 	m, err := model.Decode(file)
 	if err != nil {
@@ -56,9 +56,9 @@ func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel
 	if m, err = m.Native(); err != nil {
 		return nil, err
 	}
-	first := &firstModel{model: m, repeats: m.Network.Repeats(), encoders: vectors.Set{}}
+	frozen := &frozenRelease{model: m, repeats: m.Network.Repeats(), encoders: vectors.Set{}}
 	for digest, file := range f.encoders {
-		if first.encoders[digest], err = textencoder.Open(file); err != nil {
+		if frozen.encoders[digest], err = textencoder.Open(file); err != nil {
 			return nil, err
 		}
 	}
@@ -67,14 +67,14 @@ func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel
 		if !member.offline {
 			own = f.Node(member.Name).Handler().(personalModels).PersonalModel(f.job.Spec.Model)
 		}
-		first.personal = append(first.personal, own)
+		frozen.personal = append(frozen.personal, own)
 	}
-	first.mixes = make([]*forecast.Mix, len(f.Members))
-	first.release, err = predictor.New(m)
-	return first, err
+	frozen.mixes = make([]*forecast.Mix, len(f.Members))
+	frozen.release, err = predictor.New(m)
+	return frozen, err
 }
 
-func (m *firstModel) predict(t *table, node int, q query) (p prediction, _ error) {
+func (m *frozenRelease) predict(t *table, node int, q query) (p prediction, _ error) {
 	schema := m.model.Schema
 	rows, err := t.read(schema, []query{q})
 	if err != nil {
@@ -108,7 +108,7 @@ func (m *firstModel) predict(t *table, node int, q query) (p prediction, _ error
 
 // mixOf returns a node's mix of totals. It keeps the weights that were known a horizon before the
 // node's first row.
-func (m *firstModel) mixOf(node int, table *totals.Table, row schemas.Row) *forecast.Mix {
+func (m *frozenRelease) mixOf(node int, table *totals.Table, row schemas.Row) *forecast.Mix {
 	if m.mixes[node] == nil {
 		schema := m.model.Schema
 		_, step := totals.NewRecipe(schema).Locate(table, row)
