@@ -110,7 +110,7 @@ func TestTotalsArePrinted(t *testing.T) {
 		history: {by: [item], horizon: 14d, step: 1d, totals: true}}`, "at,item,n", 300,
 		func(_, i int) string { return fmt.Sprintf("2024-03-%02d,i%d,1", 1+i/10, i%7) })
 	wantPrinted(t, r, " lines became ", "RMSE by lead time", "\nexponential smoothing",
-		"of the horizon's 14 steps", "The forecast is a mix: model ", "The stock for --cover 0.8")
+		"of the horizon's 14 steps", "own mix, on average: model ", "The stock for --cover 0.8")
 }
 
 // choir up submits the job file, so the file must contain the settings that choir try used.

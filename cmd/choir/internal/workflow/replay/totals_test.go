@@ -139,6 +139,28 @@ func TestReplayScoresTheMix(t *testing.T) {
 	})
 }
 
+// Each item sells only on its own weekday. Repeating last week is exact, and one tree cannot be.
+func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
+	tier.Long.Require(t)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 366 * Day)
+		text := "at,item,brand,price,offer,sold\n"
+		for day := range 120 {
+			for item := day % 7; item < 28; item += 7 {
+				text += fmt.Sprintf("%s,i%d,b,1,false,40\n", dateOf(day), item)
+			}
+		}
+		schema, job := readJob(t, linesSchema, "architecture: {name: trees, trees: 1, depth: 1}")
+		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Nodes: 1, From: dateOf(118)})
+		must(t, err)
+		r, err := Run(testseed.Context(t), f, Config{Job: job})
+		must(t, err)
+		if r.Served["rmse"] <= 2*r.Baseline["rmse"] {
+			t.Errorf("the model does not trail its baseline: %v", r.MetricRows())
+		}
+	})
+}
+
 // No period has a Sunday. The overlap of imports must cover it, and must not count a line twice.
 func TestNodesKnowTheDaysBetweenImports(t *testing.T) {
 	tier.Long.Require(t)
