@@ -139,7 +139,7 @@ func TestReplayScoresTheMix(t *testing.T) {
 	})
 }
 
-// Each item sells only on its own weekday. Repeating last week is exact, and one tree cannot be.
+// Each item sells only on its own weekday. Repeating last week is exact, and two stumps are not.
 func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
 	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -150,7 +150,7 @@ func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
 				text += fmt.Sprintf("%s,i%d,b,1,false,40\n", dateOf(day), item)
 			}
 		}
-		schema, job := readJob(t, linesSchema, "architecture: {name: trees, trees: 1, depth: 1}")
+		schema, job := readJob(t, linesSchema, "architecture: {name: trees, trees: 2, depth: 1}")
 		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Nodes: 1, From: dateOf(118)})
 		must(t, err)
 		r, err := Run(testseed.Context(t), f, Config{Job: job})
