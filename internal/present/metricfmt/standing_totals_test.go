@@ -11,8 +11,8 @@ func TestOnlyTotalsMayTrailTheirBaseline(t *testing.T) {
 	for _, totals := range []bool{true, false} {
 		behind := &choirv1.Backtest{Metric: "rmse", Value: 120, Baseline: 100, Rows: 999,
 			Verdict: "not_better"}
-		text, _ := StandingOf(&choirv1.Standing{Totals: totals, First: true, Backtest: behind}).Warning()
-		if (text == "") != totals {
+		s := StandingOf(&choirv1.Standing{Totals: totals, First: true, Backtest: behind})
+		if text, _ := s.Warning(); (text == "") != totals {
 			t.Errorf("totals %v: warning %q", totals, text)
 		}
 	}

@@ -68,7 +68,8 @@ func (l Line) drawBand(b *strings.Builder, colour int, x, y scale) {
 	const barWidth = 12.0
 	for _, outline := range l.bands() {
 		if len(outline) > 2 {
-			fmt.Fprintf(b, `<polygon class="band k%d" points="%s"/>`, colour, positions(outline, x, y))
+			fmt.Fprintf(b, `<polygon class="band k%d" points="%s"/>`, colour,
+				positions(outline, x, y))
 			continue
 		}
 		high := y.at(outline[0][1])

@@ -84,7 +84,8 @@ func TestBand(t *testing.T) {
 func TestSVGLeavesOut(t *testing.T) {
 	whole := line("t", []float64{1, 2, 3}, []float64{.1, .2, .4}, Mark{2, "here"}).SVG()
 	for name, c := range map[string]Chart{
-		"points": line("t", []float64{0, 1, 2, 3}, []float64{math.NaN(), .1, .2, .4}, Mark{2, "here"}),
+		"points": line("t", []float64{0, 1, 2, 3}, []float64{math.NaN(), .1, .2, .4},
+			Mark{2, "here"}),
 		"marks": line("t", []float64{1, 2, 3}, []float64{.1, .2, .4}, Mark{9, "beside"},
 			Mark{2, "here"}),
 	} {

@@ -16,7 +16,8 @@ func TestLogOfTotalsKeepsTheFixedMix(t *testing.T) {
 	useForecast(t, s, teaLines)
 	m, _ := s.Model("toy")
 	row := slices.Repeat(schemas.Row{1}, m.Schema.Values())
-	r := recording{inputs: []schemas.Row{row}, scorer: scorecard.Scorer{Stats: m.Statistics, Outputs: 1}}
+	r := recording{inputs: []schemas.Row{row},
+		scorer: scorecard.Scorer{Stats: m.Statistics, Outputs: 1}}
 	r.By = m
 	r.Schema = m.Schema
 	r.Entries = make([]predictionlog.Entry, 1)

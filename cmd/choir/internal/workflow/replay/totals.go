@@ -145,7 +145,9 @@ func (t *table) planSetter(
 // forecast returns what a node would serve for some totals. A mix reads the sales up to each
 // forecast's origin, which the node has not received yet, so the replay mixes the node's release.
 func (f *Fleet) forecast(ctx context.Context, node int, queries []query) ([]prediction, error) {
-	var served struct{ Versions [1]json.Number }
+	var served struct {
+		Versions [1]json.Number `json:"versions"`
+	}
 	if err := f.call(ctx, node, "", nil, &served); err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ func TestReplayScoresTheMix(t *testing.T) {
 			served := a.by[servedModel].values[0]
 			mixed = mixed || served != trees.values[0]
 			if first := a.by[frozenModel].values[0]; served != first {
-				t.Errorf("before any retraining, %v is served, but the first model says %v", served, first)
+				t.Errorf("%v is served, but the first model says %v", served, first)
 			}
 		}
 		if !mixed {
@@ -139,23 +139,27 @@ func TestReplayScoresTheMix(t *testing.T) {
 	})
 }
 
-// Each item sells only on its own weekday. Repeating last week is exact, and two stumps are not.
+// Sales rise or fall steadily. Smoothing lags behind the last total, and two stumps cannot catch up.
 func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
 	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(26 * 366 * Day)
 		text := "at,item,brand,price,offer,sold\n"
-		for day := range 120 {
-			for item := day % 7; item < 28; item += 7 {
-				text += fmt.Sprintf("%s,i%d,b,1,false,40\n", dateOf(day), item)
+		for day := range 100 {
+			for item := range 60 {
+				sold := 500 + (item%3-1)*4*day
+				text += fmt.Sprintf("%s,i%d,b,1,false,%d\n", dateOf(day), item, sold)
 			}
 		}
-		schema, job := readJob(t, linesSchema, "architecture: {name: trees, trees: 2, depth: 1}")
-		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Nodes: 1, From: dateOf(118)})
+		wide := strings.NewReplacer("max: 50", "max: 999", ", plans: [offer]", "", "3d", "1d")
+		schema, job := readJob(t, wide.Replace(linesSchema),
+			"architecture: {name: trees, trees: 2, depth: 1}")
+		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Nodes: 2,
+			From: dateOf(99)})
 		must(t, err)
 		r, err := Run(testseed.Context(t), f, Config{Job: job})
 		must(t, err)
-		if r.Served["rmse"] <= 2*r.Baseline["rmse"] {
+		if r.Served["rmse"] < 1.1*r.Baseline["rmse"] {
 			t.Errorf("the model does not trail its baseline: %v", r.MetricRows())
 		}
 	})

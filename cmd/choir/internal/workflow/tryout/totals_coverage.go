@@ -78,7 +78,8 @@ func (m *Model) period(
 	return rows, sold
 }
 
-// count adds one series' period to c, whose shares are still counts. `covers` is parallel to c.Stock.
+// count adds one series' period to c, whose shares are still counts. `covers` is parallel
+// to c.Stock.
 func (c *MixCoverage) count(
 	mix *forecast.Mix, covers []forecast.Cover, rows []schemas.Row, values, sold []float64,
 ) {

@@ -45,14 +45,16 @@ func TestTryReportsTheMixAndItsCoverage(t *testing.T) {
 	if m.Federated.Primary() == m.Shared.Primary() || r.SharedNote() != "" {
 		t.Errorf("the mix scores %v, and the trees %v. %s", m.Federated, m.Shared, r.SharedNote())
 	}
-	if job := string(m.JobFile("m", "s")); m.Job.Quantiles != nil || strings.Contains(job, "quantiles") {
+	job := string(m.JobFile("m", "s"))
+	if m.Job.Quantiles != nil || strings.Contains(job, "quantiles") {
 		t.Error("the job has quantiles:\n", job)
 	}
 	if verdict := r.Verdict(); r.Outcome != baselineWins || strings.Contains(verdict, "Use the") {
 		t.Error(verdict)
 	}
 	var page strings.Builder
-	if err := r.WriteHTML(&page); err != nil || !strings.Contains(page.String(), "<th>last year</th>") ||
+	err := r.WriteHTML(&page)
+	if err != nil || !strings.Contains(page.String(), "<th>last year</th>") ||
 		!strings.Contains(page.String(), "interval covered "+percent(c.Interval)) {
 		t.Error("the report lacks the mix: ", err)
 	}

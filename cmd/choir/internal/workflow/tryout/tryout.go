@@ -14,8 +14,8 @@
 // A schema with baskets has one model, which package basket trains and evaluates on later baskets
 // or, for an event log, on later events.
 //
-// With totals, the rows are each node's totals per step, and the model is trees. Every model is tested in
-// the mix that a node would serve; see package forecast.
+// With totals, the rows are each node's totals per step, and the model is trees. Every model is
+// tested in the mix that a node would serve; see package forecast.
 //
 // CompareRelease gives the same verdict for the release that one real node serves.
 package tryout

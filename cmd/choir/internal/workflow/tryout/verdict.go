@@ -213,8 +213,8 @@ func (r *Result) Reason() string {
 	case r.Outcome == tooFewRows:
 		return "Try again with more rows."
 	case r.Outcome == baselineWins && r.BestModel.data.Schema.Problem() == schemas.Totals:
-		return trivial + " Nodes serve a mix that includes simple forecasts, and the trees add little " +
-			"to them. Inputs that are planned in advance, such as discounts, may help."
+		return trivial + " Nodes serve a mix that includes simple forecasts, and the trees " +
+			"add little to them. Inputs that are planned in advance, such as discounts, may help."
 	case r.Outcome == baselineWins && r.Series != nil && r.BestModel.data.Schema.History != nil:
 		return trivial + " Use the baseline, or add columns that explain the " +
 			"changes, such as prices and promotions."
