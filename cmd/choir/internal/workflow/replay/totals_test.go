@@ -1,12 +1,14 @@
 package replay
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 )
@@ -157,10 +159,25 @@ func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
 		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Nodes: 2,
 			From: dateOf(99)})
 		must(t, err)
-		r, err := Run(testseed.Context(t), f, Config{Job: job})
+		ctx := testseed.Context(t)
+		p, err := NewPlayer(ctx, schema, f.nodes, Config{Job: job})
 		must(t, err)
-		if r.Served["rmse"] < 1.1*r.Baseline["rmse"] {
-			t.Errorf("the model does not trail its baseline: %v", r.MetricRows())
+		defer p.Close()
+		for _, batch := range f.periods[:f.first] {
+			for node := range f.nodes {
+				must(t, p.deliver(ctx, node, batch))
+			}
+		}
+		must(t, p.Retry(ctx, func(ctx context.Context) error { // Submit would release a held model
+			_, err := p.Operator().SubmitJob(ctx, job)
+			return err
+		}))
+		run, err := p.Wait(ctx)
+		must(t, err)
+		standing := metricfmt.StandingOf(run.Status.Standing)
+		warning, _ := standing.Warning()
+		if run.Release != 1 || run.Status.Held != 0 || !standing.Headline.IsWorse() || warning != "" {
+			t.Errorf("release %d, held %d: %v", run.Release, run.Status.Held, standing.Lines())
 		}
 	})
 }
