@@ -76,9 +76,9 @@ var layers = map[string][]string{
 
 	"internal/data": {"internal/kernel", "internal/encoding/codec"},
 	"internal/eval": {"model", "fedavg", "internal/job", "internal/predict/personal", "privacy",
-		"proto"},
+		"internal/predict/forecast", "proto"},
 	"internal/job": {"model", "fedavg", "internal/eval", "internal/predict/personal", "privacy/dp",
-		"internal/secagg", "proto"},
+		"internal/predict/forecast", "internal/secagg", "proto"},
 	"internal/predict":          {"model"},
 	"internal/present":          {"privacy", "proto"},
 	"internal/reasons/reasonpb": {"proto"},
@@ -89,7 +89,7 @@ var layers = map[string][]string{
 	workflows:                   sharedAnd("coordinator", "node", "simulate", "cmd/choir/internal/hub", matrixFile),
 
 	"internal/present/metricfmt": {"model", "internal/eval/scorecard", "internal/predict/personal",
-		"proto"},
+		"internal/predict/forecast", "proto"},
 	"internal/present/runs": shared,
 
 	// These two workflows do not run a federation.
