@@ -230,7 +230,7 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 	}
 	sheets := []*scorecard.ValidationSheet{s.NewValidationSheet(known), s.NewValidationSheet(known)}
 	p := e.Server.Predictor(m)
-	models := []scorecard.Predictor{scorecard.Shared(p)}
+	models := []scorecard.Predictor{scorecard.FixedMix(m, scorecard.Shared(p))}
 	if own := e.PersonalModel(m); own != nil {
 		models = append(models, scorecard.CrossValidated(p, own))
 	}

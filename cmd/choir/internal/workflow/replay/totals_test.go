@@ -1,12 +1,14 @@
 package replay
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 )
@@ -63,7 +65,7 @@ func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
 	const change = 30
 	same, changed := readLines(t, linesSchema, 99, 20), readLines(t, linesSchema, change, 20)
 	inputs := func(q query) string { return fmt.Sprint(q.Row[:5], q.features, *q.naive) }
-	arrived, zeros := "", 0
+	arrived, open := "", 0
 	for i, b := range same.periods {
 		for k, q := range b.totals[1].queries {
 			day := 0
@@ -75,9 +77,10 @@ func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
 				(inputs(q) == inputs(other)) != (origin < change) {
 				t.Fatalf("the node has %s, and forecasts\n%s\n%s", arrived, inputs(q), inputs(other))
 			}
-			if day%7 == 6 && q.Row[5] == "0" {
-				zeros++
-			} else if q.Row[5] != "6" || (q.Row[4] == "TRUE") != (day%5 == 0) {
+			if day >= 3 { // earlier totals may have no origin
+				open++
+			}
+			if day%7 == 6 || q.Row[5] != "6" || (q.Row[4] == "TRUE") != (day%5 == 0) {
 				t.Fatalf("wrong total or plan: %v", q.Row)
 			}
 		}
@@ -85,8 +88,8 @@ func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
 			arrived = line[0]
 		}
 	}
-	if zeros != 5*6 || !strings.HasPrefix(arrived, dateOf(38)) {
-		t.Errorf("%d zeros; the last line to arrive is of %s", zeros, arrived)
+	if open != 33*6 || !strings.HasPrefix(arrived, dateOf(38)) {
+		t.Errorf("%d totals; the last line to arrive is of %s", open, arrived)
 	}
 }
 
@@ -100,8 +103,81 @@ func TestReplayOfTotals(t *testing.T) {
 		r, err := Run(testseed.Context(t), readLines(t, linesSchema, 99, 33),
 			Config{Job: job, Feedback: true})
 		must(t, err)
-		if r.Rows != 8*12 || r.Feedback || r.Baseline["rmse"] > 1e-3 || r.Served["rmse"] > 1 {
+		if r.Rows != 7*12 || r.Feedback || r.Baseline["rmse"] > 1e-3 || r.Served["rmse"] > 1 {
 			t.Errorf("%s: %v", r.Summary(), r.MetricRows())
+		}
+	})
+}
+
+func TestReplayScoresTheMix(t *testing.T) {
+	tier.Long.Require(t)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 366 * Day)
+		ctx := testseed.Context(t)
+		schema, job := readJob(t, linesSchema, fewTrees)
+		f := readLines(t, linesSchema, 30, 33)
+		p, err := NewPlayer(ctx, schema, f.nodes, Config{Job: job})
+		must(t, err)
+		defer p.Close()
+		must(t, p.Begin(ctx, f.periods[:f.first]))
+		scored, err := p.Play(ctx, f.periods[f.first], false)
+		must(t, err)
+		queries := f.periods[f.first].totals[1].queries
+		mixed := false
+		for i, a := range scored.answers[1] {
+			q := queries[i]
+			q.table = nil
+			trees, err := p.first.predict(p.table, 1, q)
+			must(t, err)
+			served := a.by[servedModel].values[0]
+			mixed = mixed || served != trees.values[0]
+			if first := a.by[frozenModel].values[0]; served != first {
+				t.Errorf("%v is served, but the first model says %v", served, first)
+			}
+		}
+		if !mixed {
+			t.Error("the replay scores the trees alone")
+		}
+	})
+}
+
+// Sales rise or fall steadily. Smoothing lags behind the last total, and two stumps cannot catch up.
+func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
+	tier.Long.Require(t)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 366 * Day)
+		text := "at,item,brand,price,offer,sold\n"
+		for day := range 100 {
+			for item := range 60 {
+				sold := 500 + (item%3-1)*4*day
+				text += fmt.Sprintf("%s,i%d,b,1,false,%d\n", dateOf(day), item, sold)
+			}
+		}
+		wide := strings.NewReplacer("max: 50", "max: 999", ", plans: [offer]", "", "3d", "1d")
+		schema, job := readJob(t, wide.Replace(linesSchema),
+			"architecture: {name: trees, trees: 2, depth: 1}")
+		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Nodes: 2,
+			From: dateOf(99)})
+		must(t, err)
+		ctx := testseed.Context(t)
+		p, err := NewPlayer(ctx, schema, f.nodes, Config{Job: job})
+		must(t, err)
+		defer p.Close()
+		for _, batch := range f.periods[:f.first] {
+			for node := range f.nodes {
+				must(t, p.deliver(ctx, node, batch))
+			}
+		}
+		must(t, p.Retry(ctx, func(ctx context.Context) error { // Submit would release a held model
+			_, err := p.Operator().SubmitJob(ctx, job)
+			return err
+		}))
+		run, err := p.Wait(ctx)
+		must(t, err)
+		standing := metricfmt.StandingOf(run.Status.Standing)
+		warning, _ := standing.Warning()
+		if run.Release != 1 || run.Status.Held != 0 || !standing.Headline.IsWorse() || warning != "" {
+			t.Errorf("release %d, held %d: %v", run.Release, run.Status.Held, standing.Lines())
 		}
 	})
 }
