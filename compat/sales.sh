@@ -62,9 +62,10 @@ Y
   cut -d, -f1-3 outcomes.csv >open.csv
 }
 
+# forecast prints the stored model's own forecast, without the node's mix.
 forecast() {
   curl -sf -H "Authorization: Bearer $(<n1/http.token)" \
-    'localhost:8701/v2/models/quantity/forecast?next=3&log=false'
+    'localhost:8701/v2/models/quantity/forecast?next=3&log=false&answer=shared'
 }
 
 # live EXPRESSION tests m, the live metrics of the model "returned".
