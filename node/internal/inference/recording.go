@@ -147,6 +147,9 @@ func (r *recording) adjust(outputs []float32, personal func(outputs []float32)) 
 		forecast.Public(r.By)(r.inputs[r.answered:][:len(entries)], shared)
 	}
 	r.answered += len(entries)
+	if r.answered == len(r.Entries) {
+		r.inputs = nil // the recorder's queue keeps r alive
+	}
 	for i := range entries {
 		entries[i].Shared = r.scorer.Answer(shared[i*width:][:width])
 	}
