@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job/mechanism"
@@ -47,7 +48,7 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 		lines = append(lines, tableDisclosure(t))
 	}
 	for _, m := range c.Models {
-		lines = append(lines, modelDisclosures(m)...)
+		lines = append(lines, modelDisclosures(m, n.servesTotals(m.Model))...)
 	}
 	return append(lines, n.trainer.Columns.DescribeProposals()...)
 }
@@ -111,12 +112,24 @@ func tableDisclosure(t *choirv1.TableCondition) string {
 	return line
 }
 
-func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
+func (n *Node) servesTotals(name string) bool {
+	if n.server == nil {
+		return false
+	}
+	m, _ := n.server.Model(name)
+	return m != nil && m.Schema.Problem() == schemas.Totals
+}
+
+// modelDisclosures describes a model's condition. For totals, see scorecard.FixedMix.
+func modelDisclosures(m *choirv1.ModelCondition, hasTotals bool) (lines []string) {
 	date := func(day uint32) string {
 		return time.Unix(int64(day)*24*60*60, 0).UTC().Format(time.DateOnly)
 	}
 	var metricTexts []string
 	of := "the federated model"
+	if hasTotals {
+		of = "the fixed-weight mix"
+	}
 	if m.Logged {
 		of += "'s logged predictions"
 	}

@@ -200,8 +200,8 @@ func TestLiveBasketsAreCountedOnce(t *testing.T) {
 		c, later := g.live.Condition("item"), g.live.Later("item")
 		if c.Values[1] <= c.BuyAgain[1] || c.BuyAgain[1] <= c.Popularity[1] ||
 			later.Baskets.All.Baskets != 110 || !strings.Contains(later.String(), "short histories:") ||
-			!strings.Contains(modelDisclosures(c)[0], "60 baskets (popularity") {
-			t.Error(modelDisclosures(c), later)
+			!strings.Contains(modelDisclosures(c, false)[0], "60 baskets (popularity") {
+			t.Error(modelDisclosures(c, false), later)
 		}
 	})
 }

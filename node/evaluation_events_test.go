@@ -135,7 +135,8 @@ func TestLiveEventsCountVisitors(t *testing.T) {
 		if len(c.Days) != 1 || !c.Events || c.Weights[0] > 41 || c.Values[0] <= c.BuyAgain[0] {
 			t.Fatalf("reported %v", c)
 		}
-		wantEventWords(t, modelDisclosures(c)[0], "events of", "visitors (popularity", "recently viewed")
+		wantEventWords(t, modelDisclosures(c, false)[0], "events of", "visitors (popularity",
+			"recently viewed")
 		wantEventWords(t, later.String(), "on the events that arrived", "purchases:")
 		if s := w.releases.Servings()[0]; s.Examples != later.Rows || 2*s.Correct < s.Examples {
 			t.Errorf("the canary has %+v of %d events", s, later.Rows)

@@ -77,8 +77,9 @@ func TestLiveCardsUseEarlierRowsAndTheSharedModel(t *testing.T) {
 			add(448, 700, 43)
 			c, h := g.live.Condition("y"), g.live.Record("y").Headline
 			if !slices.Equal(c.Cards[0].First, want) || c.Cards[0].OffsetRemoved != personalise ||
-				c.Values[0] != 15.5 || !strings.Contains(modelDisclosures(c)[1], fmt.Sprint(want)) {
-				t.Errorf("reported %v as %q", c, modelDisclosures(c))
+				c.Values[0] != 15.5 ||
+				!strings.Contains(modelDisclosures(c, false)[1], fmt.Sprint(want)) {
+				t.Errorf("reported %v as %q", c, modelDisclosures(c, false))
 			}
 			if math.Abs(h.Served-served) > .1 || (h.Verdict == scorecard.Better) != personalise {
 				t.Error(h)

@@ -210,7 +210,7 @@ func TestLiveMetricsCountGroups(t *testing.T) {
 	withDeliveries(t, deliveryModel(t), func(*Config) {}, func(t *testing.T, n *Node) {
 		storetest.Import(t, n.Store(), store.Train, deliveriesCSV(rand.New(rand.NewPCG(1, 4)), 1, 80))
 		n.live.Refresh(t.Context())
-		got := strings.Join(modelDisclosures(n.live.Condition("days")), "\n")
+		got := strings.Join(modelDisclosures(n.live.Condition("days"), false), "\n")
 		if !strings.Contains(got, "on 80 rows in 40 groups") {
 			t.Error(got)
 		}

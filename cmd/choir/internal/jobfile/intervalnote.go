@@ -1,15 +1,17 @@
 package jobfile
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // hasRawIntervals reports whether nodes serve prediction intervals that no personal model calibrates.
+// The intervals of totals always come from each node's own errors.
 func (s *Submission) hasRawIntervals(spec *choirv1.JobSpec) bool {
 	settings, err := jobspec.Settings(spec)
 	return err == nil && len(settings.Quantiles) > 0 && !spec.Personalise &&
-		s.file.Publish != jobspec.PublishNone
+		s.file.Publish != jobspec.PublishNone && s.schema.Problem() != schemas.Totals
 }
 
 // intervalNote says how to calibrate the intervals of a job that is not private, or returns "".

@@ -37,3 +37,20 @@ func TestUncalibratedIntervalsAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestIntervalsOfTotalsNeedNoPersonalModel(t *testing.T) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "s.yaml"), `{name: s, unit: line, label: sold,
+ history: {by: [item], horizon: 1d, step: 1d, totals: true},
+ columns: [{name: item, entity: true}, {name: at, kind: time},
+  {name: sold, kind: numeric, max: 9}]}`)
+	write(t, filepath.Join(dir, "job.yaml"),
+		"{name: j, schema: s.yaml, quantiles: [0.1, 0.9], personalise: false}")
+	s, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if note := s.intervalNote(s.Spec); note != "" {
+		t.Error(note)
+	}
+}
