@@ -208,7 +208,8 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
 		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows,
 		TrainingSample: n.trainingSample, Histories: n.trainer.Examples.Histories, Recorder: logTo,
-		Personalises: func(m *model.Model) bool { return n.adapter.Allows(m) }})
+		Personalises: func(m *model.Model) bool { return n.adapter.Allows(m) },
+		FixedMix:     n.cfg.Personalise != nil && !*n.cfg.Personalise})
 	if err != nil {
 		return err
 	}

@@ -151,8 +151,11 @@ func TestWeightsFollowTheErrors(t *testing.T) {
 		return poisson(rng, 20*math.Exp(.02*float64(day)))
 	})
 	mix, _ = growing.serve(func(level float64) float64 { return 1.2 * level })
-	if w := mix.Weights(); w.Model < .8 {
-		t.Errorf("a model that knows the trend: %v", w)
+	if w := mix.Weights(); w.Model != .5 {
+		t.Errorf("a model that knows the trend should keep its starting weight: %v", w)
+	}
+	if w := mix.Fixed().Weights(); w != (Weights{Model: .5, Smoothing: .5}) {
+		t.Errorf("the fixed weights are %v", w)
 	}
 }
 
@@ -171,7 +174,7 @@ func TestAYearlyPeakIsForecast(t *testing.T) {
 	}
 }
 
-// The model errs by one typical error of the best seller's tenth, as trees do.
+// The model's correction for the slow item is as large as the floor that training adds to its scale.
 func TestABestSellerDoesNotDistortASlowItem(t *testing.T) {
 	for _, best := range []float64{300, 150_000} {
 		s := newShop(t, 2, 150, func(rng *rand.Rand, item, _ int) float64 {

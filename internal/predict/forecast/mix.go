@@ -37,6 +37,13 @@ func New(m *model.Model, p task.Predictor, t *totals.Table, origin int) *Mix {
 	return x
 }
 
+// Fixed returns a mix with the same margins, and the weights of Public.
+func (x *Mix) Fixed() *Mix {
+	fixed := *x
+	fixed.weights = Weights{Model: x.startingShare(), Smoothing: 1 - x.startingShare()}
+	return &fixed
+}
+
 // Weights returns the share of each forecast.
 func (x *Mix) Weights() Weights { return x.weights }
 

@@ -56,7 +56,13 @@ func (x *Mix) replayWeights(p task.Predictor) Weights {
 		start[i] *= 1 - x.startingShare()
 	}
 	start[ofModel] = x.startingShare()
-	w := x.replay(p, x.similarCases()).best(start, ofModel)
+	similar := x.replay(p, x.similarCases())
+	w := similar.best(start, ofModel)
+	// The model has trained on the days around these cases, and knows their passing trends. They can
+	// therefore show that it is worse than assumed, but not that it is better.
+	if w[ofModel] > start[ofModel] {
+		w = similar.best(start, ofSmoothing)
+	}
 	if !t.HasLastYear(x.origin - totals.Horizon(x.model.Schema.History)) { // it was smoothing throughout
 		w[ofSmoothing] += w[ofLastYear]
 		w[ofLastYear] = 0

@@ -72,6 +72,8 @@ type Deps struct {
 	// Personalises reports whether a basket recommender may use the node's own popularity and the
 	// items that its release lacks. If the field is nil, it may not.
 	Personalises func(release *model.Model) bool
+	// FixedMix makes forecasts of totals keep the weights that all nodes start from.
+	FixedMix bool
 	// TrainingSample returns some of the node's rows that a served release was trained on, for the
 	// check of training-serving skew. The field may be nil.
 	TrainingSample func(release *model.Model) []schemas.Row

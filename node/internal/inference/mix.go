@@ -37,7 +37,11 @@ func (m *release) mix() (*servedMix, error) {
 }
 
 func (m *release) mixOf(t historycache.Totals) *servedMix {
-	return &servedMix{t.Mix(m.model, m.predictor.Predictor()), !t.IsEmpty()}
+	mix := t.Mix(m.model, m.predictor.Predictor())
+	if m.fixedMix {
+		mix = mix.Fixed()
+	}
+	return &servedMix{mix, !t.IsEmpty()}
 }
 
 // adjuster returns the function that converts the model's outputs into the mix's. It returns nil if

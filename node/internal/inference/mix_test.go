@@ -193,3 +193,12 @@ func TestTheMixOverGRPC(t *testing.T) {
 		t.Errorf("%v (%v), want %v", got, err, want)
 	}
 }
+
+func TestAnOwnerCanFixTheWeights(t *testing.T) {
+	s := answeringServer(t)
+	s.deps.FixedMix = true
+	useForecast(t, s, januaryLines())
+	if got := askForecast(t, s, "?next=1").Weights; *got != (forecast.Weights{Model: .5, Smoothing: .5}) {
+		t.Errorf("the weights are %v", got)
+	}
+}

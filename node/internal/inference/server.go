@@ -93,6 +93,7 @@ type release struct {
 	predictor *predictor.Release
 	cost      batchCost
 	replies   Replies
+	fixedMix  bool // a copy of Deps.FixedMix
 	// encode replaces the texts in rows with vectors. It is a copy of Deps.Encode, and may be nil.
 	encode          func(*schemas.Schema, []schemas.Row) (int, error)
 	histories       *histories
@@ -354,6 +355,7 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 		replies: s.deps.Replies, encode: s.deps.Encode, idPrefix: audit.Mark(m.Name, version)}
 	release.outline = &model.Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema}
 	release.cost = costOf(m)
+	release.fixedMix = s.deps.FixedMix
 	// The error can be ignored, because the release has passed SelfTest, which makes the same call.
 	release.predictor, _ = predictor.New(m)
 	release.outputSpecs = release.describeOutputs()
