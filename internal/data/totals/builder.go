@@ -152,6 +152,7 @@ func (b *Builder) Table() *Table {
 		if len(s.totals) == 0 {
 			delete(t.byID, id)
 		}
+		s.whole = !slices.ContainsFunc(s.totals, hasFraction)
 		for _, column := range t.entities[0] {
 			s.Names = append(s.Names, schemas.KeptID(column.of(s.row)))
 		}
@@ -166,6 +167,8 @@ func (b *Builder) Table() *Table {
 	t.selectExamples()
 	return t
 }
+
+func hasFraction(p point[float32]) bool { return float64(p.value) != math.Trunc(float64(p.value)) }
 
 // sumShop sums all series.
 func (t *Table) sumShop() {

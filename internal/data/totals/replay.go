@@ -1,7 +1,6 @@
 package totals
 
 import (
-	"math"
 	"math/rand/v2"
 
 	"choir.example/internal/data/schemas"
@@ -78,14 +77,5 @@ func (t *Table) First() int {
 // Steps returns the number of steps in that many days. Steps of over a day count as days.
 func (t *Table) Steps(days int) int { return days * t.stepsPerDay() }
 
-// IsWhole reports whether all totals are whole numbers.
-func (t *Table) IsWhole() bool {
-	for _, s := range t.series {
-		for _, p := range s.totals {
-			if value := float64(p.value); value != math.Trunc(value) {
-				return false
-			}
-		}
-	}
-	return true
-}
+// IsWhole reports whether all totals of a series are whole numbers. It is false for nil.
+func (s *Series) IsWhole() bool { return s != nil && s.whole }

@@ -40,6 +40,7 @@ type Series struct {
 	id     uint64
 	row    schemas.Row // the hashed ids and the attributes
 	oldest wallTime
+	whole  bool
 	totals points[float32] // without zeros, and never empty
 	plans  []points[float64]
 	groups []*Series // for the further entities

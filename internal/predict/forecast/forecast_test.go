@@ -274,3 +274,15 @@ func TestPublicWeightsReadNoTable(t *testing.T) {
 		t.Errorf("a correction of 10 becomes %.2f, want half", got)
 	}
 }
+
+func TestEachItemKeepsItsUnit(t *testing.T) {
+	mix, all := newShop(t, 2, 60, func(rng *rand.Rand, item, _ int) float64 {
+		return []float64{1, .37}[item] * poisson(rng, 20)
+	}).serve(noCorrection)
+	for item, one := range all {
+		stock := mix.Cover(horizon, .9).Stock(one.rows, one.values)
+		if isWhole := stock == math.Trunc(stock); isWhole != (item == 0) {
+			t.Errorf("item %d gets the stock %v", item, stock)
+		}
+	}
+}

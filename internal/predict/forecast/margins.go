@@ -72,10 +72,10 @@ func quantile(sorted []float64, p float64) float64 {
 	return sorted[int(p*n)]
 }
 
-// round rounds a quantity if the shop sells only whole units.
-func (x *Mix) round(quantity float64) float64 {
-	if x.isWhole() {
-		return math.Round(quantity) + 0 // never -0
+// round rounds a quantity if a row's series sells only whole units.
+func (x *Mix) round(row schemas.Row, quantity float64) float64 {
+	if s, _ := x.recipe.Locate(x.table, row); s.IsWhole() {
+		return math.Floor(quantity + .5) // unlike math.Round, this never gives -0
 	}
 	return quantity
 }
@@ -111,7 +111,7 @@ func (c Cover) Stock(rows []schemas.Row, values []float64) float64 {
 		expected += values[i]
 		variance += scale * scale
 	}
-	return c.mix.round(max(expected+c.multiple*math.Sqrt(variance), 0))
+	return c.mix.round(rows[0], max(expected+c.multiple*math.Sqrt(variance), 0))
 }
 
 // Warning says if the history is too short to measure the margin well, or returns "".
@@ -166,5 +166,7 @@ func (x *Mix) replayDays() (all dailyMargins) {
 func (x *Mix) Window(row schemas.Row, value float64) (low, high float64) {
 	scale, all := x.scaleOf(row), x.daily()
 	margin := all[sort.Search(len(all)-1, func(g int) bool { return value <= all[g].upTo*scale })]
-	return x.clamp(x.round(value + margin.low*scale)), x.clamp(x.round(value + margin.high*scale))
+	low = x.round(row, value+margin.low*scale)
+	high = x.round(row, value+margin.high*scale)
+	return x.clamp(low), x.clamp(high)
 }

@@ -25,13 +25,12 @@ type Mix struct {
 	table   *totals.Table
 	origin  int
 	weights Weights
-	isWhole func() bool
 	daily   func() dailyMargins
 }
 
 // New replays the totals up to the step `origin`.
 func New(m *model.Model, p task.Predictor, t *totals.Table, origin int) *Mix {
-	x := &Mix{release: releaseOf(m), table: t, origin: origin, isWhole: sync.OnceValue(t.IsWhole)}
+	x := &Mix{release: releaseOf(m), table: t, origin: origin}
 	x.daily = sync.OnceValue(x.replayDays)
 	x.weights = x.replayWeights(p)
 	return x

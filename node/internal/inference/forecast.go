@@ -63,7 +63,7 @@ func (s *Server) forecastExclusive(
 	w http.ResponseWriter, r *http.Request, m *release,
 ) (*scoring.Forecast, error) {
 	f := &forecaster{Server: s, release: m}
-	if err := f.readQuery(r.URL.Query()); err != nil {
+	if err := f.readQuery(r.URL.RawQuery); err != nil {
 		return nil, newRequestError(failedInputs, err)
 	}
 	err := s.readBody(w, r, func(plans []byte) error {
@@ -96,7 +96,11 @@ func (f *forecaster) answer(ctx context.Context, plans []byte) error {
 	return f.run(ctx, active)
 }
 
-func (f *forecaster) readQuery(query url.Values) error {
+func (f *forecaster) readQuery(text string) error {
+	query, err := url.ParseQuery(text)
+	if err != nil {
+		return fmt.Errorf("query: %w; write a percent sign as %%25", err)
+	}
 	m := f.release.model
 	if m.Schema.Problem() != schemas.Totals {
 		return fmt.Errorf("model %s does not forecast totals; draft its schema with --horizon", m.Name)
@@ -108,7 +112,6 @@ func (f *forecaster) readQuery(query url.Values) error {
 		case name == "next":
 			f.steps, _ = strconv.Atoi(value)
 		case name == "cover":
-			var err error
 			if f.probability, err = scoring.ParseCover(value); err != nil {
 				return fmt.Errorf("cover %w", err)
 			}

@@ -165,7 +165,7 @@ func TestStockCoversThePeriod(t *testing.T) {
 	if math.Abs(float64(*high.Expected-sum)) > 1e-4 || *low.Stock >= sum || *high.Stock <= sum {
 		t.Errorf("sum %v, expected %v, stock %v to %v", sum, *high.Expected, *low.Stock, *high.Stock)
 	}
-	for _, query := range []string{"90", "0", "1", "100%25", "NaN", "", "0.9&answer=shared"} {
+	for _, query := range []string{"90%", "90", "0", "1", "100%25", "NaN", "", "0.9&answer=shared"} {
 		w := ask(s.handler(), "GET", "/v2/models/toy/forecast?cover="+query, "", s.token.show)
 		if w.Code != 400 || !strings.Contains(w.Body.String(), "cover ") {
 			t.Errorf("%s: %d %s", query, w.Code, w.Body)

@@ -2,9 +2,11 @@ package predictcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -20,6 +22,9 @@ import (
 
 // onHand holds one shop's rows of the file of --on-hand, by idKey.
 type onHand map[string]stockRow
+
+// nodeColumns lists the columns that hold a node's name, unless the table has such a column.
+var nodeColumns = []string{nodeColumn, "shop", "store"}
 
 func idKey(id []string) string { return fmt.Sprintf("%q", id) }
 
@@ -56,8 +61,10 @@ func (c *Command) readOnHand(
 ) error {
 	served := requests[0].served
 	f := stockFile{name: filepath.Base(c.OnHand), release: served.Schema}
-	if schemas.ColumnIndex(served.Schema, nodeColumn) < 0 {
-		f.shopColumns = []string{nodeColumn}
+	for _, column := range nodeColumns {
+		if schemas.ColumnIndex(served.Schema, column) < 0 {
+			f.shopColumns = append(f.shopColumns, column)
+		}
 	}
 	for _, r := range requests {
 		if _, own := r.ownRows(); own != nil && !slices.Contains(f.shopColumns, own.Column) {
@@ -113,7 +120,12 @@ func (r *forecastRequest) selectOnHand(file string, rows []stockRow, severalShop
 		if slices.Contains(row.id, "") {
 			continue
 		}
-		named := row.shop[nodeColumn]
+		named := ""
+		for _, column := range nodeColumns {
+			if own == nil || column != own.Column {
+				named = cmp.Or(named, row.shop[column])
+			}
+		}
 		switch {
 		case len(row.shop) == 0 && severalShops:
 			return usererr.WithHint(fmt.Errorf("%s:%d: the row names no shop", file, row.line),
@@ -121,7 +133,7 @@ func (r *forecastRequest) selectOnHand(file string, rows []stockRow, severalShop
 		case named != "" && node == "":
 			return usererr.WithHint(fmt.Errorf("%s:%d: the row names a node, but the name of this "+
 				"node is unknown", file, row.line),
-				"remove the column node, or use --node instead of --url")
+				"remove that column, or use --node instead of --url")
 		case named != "" && !strings.EqualFold(named, names.Display(node)):
 			continue
 		case own != nil && row.shop[own.Column] != "" &&
@@ -144,8 +156,10 @@ func (r *forecastRequest) selectOnHand(file string, rows []stockRow, severalShop
 // checkOnHand reports the series whose stock on hand is unknown or negative, and returns how many
 // get no order. It returns an error if the file lists none of the shop's series.
 func (r *forecastRequest) checkOnHand(f *nodeForecast) (unknown int, _ error) {
-	var lacking, negative []string
+	var lacking, negative, strangers []string
+	unmatched := maps.Clone(r.onHand)
 	for _, series := range f.Series {
+		delete(unmatched, idKey(idValues(f.schema, series.ID)))
 		name := describeID(f.schema, idValues(f.schema, series.ID))
 		switch quantity := r.onHand.of(f.schema, series.ID); {
 		case math.IsNaN(quantity):
@@ -166,6 +180,12 @@ func (r *forecastRequest) checkOnHand(f *nodeForecast) (unknown int, _ error) {
 	if len(negative) > 0 {
 		r.warn(file + " has a negative quantity for " + list(negative) +
 			"; the order makes up for it")
+	}
+	if len(lacking) > 0 && len(unmatched) > 0 {
+		for _, key := range slices.Sorted(maps.Keys(unmatched)) {
+			strangers = append(strangers, describeID(f.schema, unmatched[key].id))
+		}
+		r.warn(file + " lists " + list(strangers) + " without a forecast; check their spelling")
 	}
 	switch {
 	case len(lacking) == 0:

@@ -67,6 +67,8 @@ func TestFilesOfStockOnHand(t *testing.T) {
 		{"item,price,stock\ntea,9,3\n", "several columns of numbers (price, stock)"},
 		{"item,price,stock\ntea,9,3 pcs\n", "several columns of numbers"},
 		{"item,stock\ntea,3\n77,many\njam,1\nrye,2\n", "shelf.csv:3"},
+		{"item,count,price\ntea,,9\n", "several columns of numbers (count, price)"},
+		{"shop,item,on_hand\nsouth,tea,3\n", "the name of this node is unknown"},
 		{"item,name\ntea,Tea\n", "no column of quantities"},
 		{"product,on_hand\ntea,3\n", "needs the columns item, on_hand"},
 		{"product,stock\ntea,3\n", "needs the columns item, on_hand"},

@@ -121,7 +121,8 @@ func (f *stockFile) findQuantity() (column string, others []string, _ error) {
 			numeric = []string{name}
 			break
 		}
-		if balance[name] > 0 && name != "" && !f.isOneOf(f.shopColumns)(name) {
+		// An empty column may be the quantity too, as in a count sheet that is not filled in.
+		if balance[name] >= 0 && name != "" && !f.isOneOf(f.shopColumns)(name) {
 			numeric = append(numeric, name)
 		}
 	}
