@@ -99,7 +99,7 @@ func (f *forecaster) answer(ctx context.Context, plans []byte) error {
 func (f *forecaster) readQuery(text string) error {
 	query, err := url.ParseQuery(text)
 	if err != nil {
-		return fmt.Errorf("query: %w; write a percent sign as %%25", err)
+		return fmt.Errorf("query: %w; in a value such as cover 90%%, write the sign as %%25", err)
 	}
 	m := f.release.model
 	if m.Schema.Problem() != schemas.Totals {

@@ -108,21 +108,20 @@ var quantityCell = regexp.MustCompile(`^[-+−(]?[.,]?\d[\d.,'’\pZ]*[-)]?\pZ?[
 // findQuantity returns the column on_hand, or else the only column of numbers, and the columns to
 // ignore.
 func (f *stockFile) findQuantity() (column string, others []string, _ error) {
-	balance, err := f.survey()
+	columns, err := f.survey()
 	if err != nil {
 		return "", nil, err
 	}
 	var numeric []string
 	joinWords := strings.NewReplacer(" ", "", "_", "", "-", "")
-	others = slices.Sorted(maps.Keys(balance))
+	others = slices.Sorted(maps.Keys(columns))
 	others = slices.DeleteFunc(others, f.isOneOf(idColumns(f.release)))
 	for _, name := range others {
 		if strings.EqualFold(joinWords.Replace(name), "onhand") {
 			numeric = []string{name}
 			break
 		}
-		// An empty column may be the quantity too, as in a count sheet that is not filled in.
-		if balance[name] >= 0 && name != "" && !f.isOneOf(f.shopColumns)(name) {
+		if columns[name].mayBeQuantity() && name != "" && !f.isOneOf(f.shopColumns)(name) {
 			numeric = append(numeric, name)
 		}
 	}
@@ -150,21 +149,27 @@ func (f *stockFile) isOneOf(columns []string) func(name string) bool {
 	}
 }
 
-// survey returns, for each of the file's columns, how many more numbers than other values it has.
-func (f *stockFile) survey() (balance map[string]int, _ error) {
-	balance = map[string]int{}
+// cellCounts counts a column's cells that are not empty.
+type cellCounts struct{ numbers, others int }
+
+// mayBeQuantity is also true for an empty column, as in a count sheet that is not filled in.
+func (c cellCounts) mayBeQuantity() bool { return c.numbers > c.others || c == cellCounts{} }
+
+// survey counts the cells of each of the file's columns.
+func (f *stockFile) survey() (columns map[string]cellCounts, _ error) {
+	columns = map[string]cellCounts{}
 	file := new(readers.Scoring)
 	skipped, err := f.kind.ReadForScoring(f.ReadSeeker, f.name, f.schema(onHandColumn), f.how, file,
 		func(int, schemas.Row) error {
 			for name, text := range cellsOf(file) {
+				counts := columns[name]
 				switch text = strings.TrimSpace(text); {
 				case quantityCell.MatchString(text):
-					balance[name]++
-				case text == "" || schemas.IsMissingWord(text):
-					balance[name] += 0
-				default:
-					balance[name]--
+					counts.numbers++
+				case text != "" && !schemas.IsMissingWord(text):
+					counts.others++
 				}
+				columns[name] = counts
 			}
 			return nil
 		})
@@ -176,10 +181,10 @@ func (f *stockFile) survey() (balance map[string]int, _ error) {
 			strings.Join(slices.Concat(ids, []string{onHandColumn}), ", "))
 	case err == nil && len(skipped.First) > 0:
 		return nil, errors.New(skipped.First[0])
-	case err == nil && len(balance) == 0:
+	case err == nil && len(columns) == 0:
 		return nil, fmt.Errorf("%s has no rows", f.name)
 	}
-	return balance, err
+	return columns, err
 }
 
 // cellsOf returns the current row's cells by column.
