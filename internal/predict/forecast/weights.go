@@ -51,17 +51,22 @@ func (x *Mix) replayWeights(p task.Predictor) Weights {
 	t := x.table
 	isForecast := func(c totals.Case) bool { return x.recipe.IsForecast(t, c) }
 	year := x.replay(nil, t.Draw(maxCases, x.origin+1-t.Year(), x.origin, isForecast))
-	start := year.best(parts{ofSmoothing: 1}, ofSmoothing)
+	start := year.best(parts{ofSmoothing: 1}, ofSmoothing, ofLastYear)
 	for i := range start {
 		start[i] *= 1 - x.startingShare()
 	}
 	start[ofModel] = x.startingShare()
-	similar := x.replay(p, x.similarCases())
-	w := similar.best(start, ofModel)
+	// All series share last year's pattern, so a few recent days say little about it.
+	recurring, last := x.recurringCases(), ofAverage
+	if recurring != nil {
+		last = ofLastYear
+	}
+	similar := x.replay(p, append(x.recentCases(), recurring...))
+	w := similar.best(start, ofModel, last)
 	// The model has trained on the days around these cases, and knows their passing trends. They can
 	// therefore show that it is worse than assumed, but not that it is better.
 	if w[ofModel] > start[ofModel] {
-		w = similar.best(start, ofSmoothing)
+		w = similar.best(start, ofSmoothing, last)
 	}
 	if !t.HasLastYear(x.origin - totals.Horizon(x.model.Schema.History)) { // it was smoothing throughout
 		w[ofSmoothing] += w[ofLastYear]
@@ -70,20 +75,30 @@ func (x *Mix) replayWeights(p task.Predictor) Weights {
 	return Weights{w[ofModel], w[ofSmoothing], w[ofAverage], w[ofLastYear]}
 }
 
-// similarCases returns recent cases on which the model has not trained. Once the shop has two years, it
-// adds those of the coming steps one year ago, which show whether their pattern recurs.
-func (x *Mix) similarCases() []totals.Case {
-	t, history := x.table, x.model.Schema.History
+// recentCases returns recent cases on which the model has not trained.
+func (x *Mix) recentCases() []totals.Case {
+	t := x.table
 	recent := t.Steps(recentDays)
-	if len(history.Plans) > 0 { // an offer may be rare
+	if len(x.model.Schema.History.Plans) > 0 { // an offer may be rare
 		recent = t.Memory()
 	}
-	cases := t.Draw(maxCases, x.origin+1-recent, x.origin, func(c totals.Case) bool {
+	return t.Draw(maxCases, x.origin+1-recent, x.origin, func(c totals.Case) bool {
 		return x.recipe.IsForecast(t, c) && t.IsValidation(c)
 	})
-	if then := x.origin - t.Year(); t.HasLastYear(then) {
-		cases = append(cases, t.Draw(maxCases, then+1, min(then+totals.Horizon(history), x.origin),
-			func(c totals.Case) bool { return x.recipe.IsForecast(t, c) })...)
+}
+
+// recurringCases returns the cases of the coming steps one year ago, if they clearly repeated the year
+// before. All series share the shop's pattern, so a weaker resemblance may be a holiday that moves.
+func (x *Mix) recurringCases() []totals.Case {
+	t, then := x.table, x.origin-x.table.Year()
+	if !t.HasLastYear(then) {
+		return nil
+	}
+	last := min(then+totals.Horizon(x.model.Schema.History), x.origin)
+	cases := t.Draw(maxCases, then+1, last, func(c totals.Case) bool { return x.recipe.IsForecast(t, c) })
+	errors := x.replay(nil, cases).products
+	if 2*errors[ofLastYear][ofLastYear] > errors[ofSmoothing][ofSmoothing] {
+		return nil
 	}
 	return cases
 }
@@ -123,13 +138,13 @@ func (e *errorSums) add(said parts, sold float64) {
 	}
 }
 
-// best returns the convex weights with the least squared error, under a normal prior around `start`. The
-// weights before index `first` stay as they are.
-func (e errorSums) best(start parts, first int) parts {
+// best returns the convex weights with the least squared error, under a normal prior around
+// `start`. Only the weights from `first` to `last` change.
+func (e errorSums) best(start parts, first, last int) parts {
 	// This gives the transfer between two weights a standard deviation of about a third.
 	const priorPrecision = 4
 	noise := math.Inf(1)
-	for i := first; i < len(start); i++ {
+	for i := first; i <= last; i++ {
 		noise = min(noise, e.products[i][i])
 	}
 	largest := max(e.products[ofModel][ofModel], e.products[ofSmoothing][ofSmoothing])
@@ -146,7 +161,7 @@ func (e errorSums) best(start parts, first int) parts {
 	}
 	// Each pass moves weight between each pair of forecasts, as far as that pays.
 	for range 200 {
-		for i := first; i < len(w); i++ {
+		for i := first; i <= last; i++ {
 			for j := first; j < i; j++ {
 				distance := e.products[i][i] + e.products[j][j] - 2*e.products[i][j]
 				move := (slope(j) - slope(i)) / (precision*distance + 2*priorPrecision)
