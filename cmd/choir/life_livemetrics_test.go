@@ -127,7 +127,7 @@ func TestProtectionStopsLiveMetrics(t *testing.T) {
 				q, told := l.live(s)
 				l.expect(told, c.told)
 				l.expectNo(told, "model m")
-				l.expectNo(told, "table")
+				l.expectNo(told, "last import")
 				if len(q.Days) != 1 {
 					l.failf(rulePrinted, "the owner sees %+v", q)
 				}

@@ -91,7 +91,7 @@ func TestHeadlineText(t *testing.T) {
 			m.LiveScorecard, m.LiveBaselines = nil, []*choirv1.Figure{
 				{Title: "popularity", Millionths: 1e5}, {Title: "buy-again", Millionths: 3e5}}
 		},
-		"3.000 on validation rows in the last run; baseline 3.100": func(m *overview) {
+		"3.000 on validation rows in the last run, of 3 nodes; baseline 3.100": func(m *overview) {
 			m.LiveIsValidation = true
 		},
 		"1.000 on validation rows; baseline 1.100": func(m *overview) {

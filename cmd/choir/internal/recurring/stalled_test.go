@@ -46,8 +46,8 @@ func TestStatusNamesWhatStallsAJob(t *testing.T) {
 		"too few nodes": {3, 2, "", "cannot start a round", "stalled [shop-1 shop-2]"},
 		"too few to evaluate": {5, 3, "", "cannot publish a release",
 			"stalled [shop-1 shop-2 shop-3]"},
-		"no complete set": {4, 1, "privacy: {updates: masked}", "choir job regroup --all",
-			"stalled [shop-1]"},
+		"no complete set": {4, 1, "rounds: 24\narchitecture: {name: trees, depth: 2}\n" +
+			"privacy: {updates: masked}", "choir job regroup --all", "stalled [shop-1]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tell(t, c.nodes, yearSchema("car, van"), c.keys, func(s *story) {

@@ -46,7 +46,10 @@ func tell(t *testing.T, nodes int, schema, keys string, plot func(*story)) {
 		for i := range nodes {
 			names = append(names, fmt.Sprint("shop-", i+1))
 		}
-		parsed, job := readJob(t, schema, linearJob+keys)
+		if !strings.Contains(keys, "architecture:") {
+			keys = linearJob + keys
+		}
+		parsed, job := readJob(t, schema, keys)
 		f, err := replay.StartFleet(testseed.Context(t), parsed, names, yearConfig(t, job))
 		must(t, err)
 		defer func() { must(t, f.Close()) }()
