@@ -352,16 +352,14 @@ func TestAFailedSumOfDifferencesIsRetried(t *testing.T) {
 func TestAMaskedJobMakesItsOwnBacktest(t *testing.T) {
 	tier.Long.Require(t)
 	for name, change := range map[string]func(*job.Description){
-		"recurring trees": treesOf(40),
-		"one-off network": func(d *job.Description) {
-			d.Rounds = 20
-			d.Every = 0
-		},
+		"trees":   treesOf(40),
+		"network": func(d *job.Description) { d.Rounds = 20 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
 				s.importShift(10)
-				req := s.fromFiles(impersonal, withMasks, change)
+				// In a recurring job, a trial on the shifted rows would race with the check of release 1.
+				req := s.fromFiles(impersonal, withMasks, change, func(d *job.Description) { d.Every = 0 })
 				req.Spec.Differences = jobspec.CanUseDifferences(req.Spec)
 				req.WantsBacktest = true
 				s.send(req)
