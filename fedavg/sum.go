@@ -45,8 +45,8 @@ type Sum struct {
 	// Salt is the XOR of the payloads' salts (see Header.Salt), and is zero unless they come from
 	// devices. It is secret as long as one of them is. It enters the digest but not the encoding.
 	Salt [32]byte
-	// Differences is the sum of Update.Differences over masked updates. It enters neither the digest nor
-	// the encoding.
+	// Differences is the sum of Update.Differences over masked updates. It enters neither the
+	// digest nor the encoding.
 	Differences []int64
 
 	// summed is true if vectors are added without being multiplied by the update's weight (see

@@ -62,8 +62,8 @@ type Update struct {
 	// that the node received. In an evaluation round, there is one for each candidate model, in
 	// order.
 	Evaluations []model.Evaluation
-	// Differences compares the evaluated models in a masked job that needs no complete fixed sets. Only
-	// secure aggregation transmits it.
+	// Differences compares the evaluated models in a masked job that needs no complete fixed sets.
+	// Only secure aggregation transmits it.
 	Differences []int64
 	// Cut counts the coordinates in Vectors that were clamped to the range of the quantisation
 	// grid. If the node does not report this count, Cut.Updates is 0; otherwise it is 1.

@@ -115,8 +115,8 @@ type lifeRelease struct {
 	}
 
 	rows []*rawRow // rows on which the release was evaluated
-	// shownRows are those of the rows that the release's metrics cover. A masked network's metrics omit the
-	// nodes without a complete fixed set.
+	// shownRows are those of the rows that the release's metrics cover. A masked network's metrics
+	// omit the nodes without a complete fixed set.
 	shownRows []*rawRow
 	mustBeat  string // digest of the model that the release replaced automatically
 	// mayCut is true if the release may have been evaluated on the newest rows only, because its

@@ -13,13 +13,15 @@ type lifeFailure struct{ job, step string }
 
 // failInStep cuts a shop's connection if it has reached the step of its planned failure.
 func (s *lifeShop) failInStep(job string, _ uint64, _ uint32, step string) {
-	if f := s.failure.Load(); f != nil && *f == (lifeFailure{job, step}) && s.failure.CompareAndSwap(f, nil) {
+	if f := s.failure.Load(); f != nil && *f == (lifeFailure{job, step}) &&
+		s.failure.CompareAndSwap(f, nil) {
 		s.line.Cut(40 * time.Second)
 	}
 }
 
-// churn runs a recurring masked network. In each period, one shop is off or fails in mid-round, so the
-// shops' only fixed set is incomplete. Every run must still decide on its model, without any command.
+// churn runs a recurring masked network. In each period, one shop is off or fails in mid-round, so
+// the shops' only fixed set is incomplete. Every run must still decide on its model, without any
+// command.
 func (l *life) churn() bool {
 	pinned := func(s *lifeShop) bool { return !s.pinned.IsZero() }
 	if len(l.running()) < len(l.shops) || slices.ContainsFunc(l.shops, pinned) {

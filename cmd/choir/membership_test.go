@@ -79,8 +79,9 @@ func (c *chain) leave(name string) {
 }
 
 type chainAlert struct {
-	Kind, Text, Cure string
-	Jobs             []string
+	Kind, Text string
+	Fix        string `json:"cure"`
+	Jobs       []string
 }
 
 // alerts returns the alerts that are not about model quality.
@@ -102,7 +103,7 @@ func (c *chain) wantAlert(kind string, jobs []string, texts ...string) {
 	if len(got) != 1 || got[0].Kind != kind || !slices.Equal(got[0].Jobs, jobs) {
 		c.failf(ruleWorks, "alerts %+v, want %q for %v with %q", got, kind, jobs, texts)
 	}
-	c.says(got[0].Text+" → "+got[0].Cure, texts...)
+	c.says(got[0].Text+" → "+got[0].Fix, texts...)
 }
 
 // regroup runs the command, and checks how many regroupings it adds to the log.

@@ -6,12 +6,12 @@ import (
 	"math"
 )
 
-// Blur rounds a number that enters a masked sum to the given number of significant bits, and returns
-// the variance of the error. `secret` never leaves the node.
+// Blur rounds a number that enters a masked sum to the given number of significant bits, and
+// returns the variance of the error. `secret` never leaves the node.
 //
-// An exact ratio would reveal its denominator. The dropped bits become pseudorandom: if they were zero,
-// the last bits of a sum would come from its lightest node alone. Equal values get equal bits, so
-// nothing averages out.
+// An exact ratio would reveal its denominator. The dropped bits become pseudorandom: if they were
+// zero, the last bits of a sum would come from its lightest node alone. Equal values get equal
+// bits, so nothing averages out.
 func Blur(x *float64, bits int, secret [32]byte) (variance float64) {
 	_, exponent := math.Frexp(*x)
 	step := math.Ldexp(1, exponent-bits)
@@ -23,8 +23,9 @@ func Blur(x *float64, bits int, secret [32]byte) (variance float64) {
 	return step * step / 6
 }
 
-// Dither spreads a multiple of `step` over the interval that rounds to it, so that it does not reveal the
-// step. It keeps 0, which is a multiple of every step. Equal values get equal results, as in Blur.
+// Dither spreads a multiple of `step` over the interval that rounds to it, so that it does not
+// reveal the step. It keeps 0, which is a multiple of every step. Equal values get equal results,
+// as in Blur.
 func Dither(x, step float64, secret [32]byte) float64 {
 	if x == 0 {
 		return 0

@@ -53,7 +53,8 @@ func (j *jobHistory) enterSets(r *GroupsFixed) error {
 		return errors.New("devices cannot form fixed sets")
 	case j.inSets && !r.InSets:
 		return errors.New("the job uses fixed sets, but the round does not")
-	case r.InSets && !r.Whole && (a.RoundKind != roundTraining && !j.sumsDifferences() || j.terms.FixedGroups):
+	case r.InSets && !r.Whole && (a.RoundKind != roundTraining && !j.sumsDifferences() ||
+		j.terms.FixedGroups):
 		return errors.New("each group in this round must be a fixed set")
 	}
 	j.inSets = r.InSets
@@ -72,8 +73,8 @@ func (j *jobHistory) enterSets(r *GroupsFixed) error {
 	return nil
 }
 
-// sumsDifferences reports whether the groups of the job's last round sum nothing but differences. Such a
-// round may be unmasked in several attempts.
+// sumsDifferences reports whether the groups of the job's last round sum nothing but differences.
+// Such a round may be unmasked in several attempts.
 func (j *jobHistory) sumsDifferences() bool {
 	return j.last.masks != nil && j.terms.Scope.Differences && j.last.RoundKind == roundEvaluation
 }

@@ -36,8 +36,8 @@ type Scope struct {
 	// Backtest is true if the job first trains without each node's newest rows, and evaluates that
 	// model on them. The backtest has as many rounds as the training that follows it.
 	Backtest bool
-	// Differences is true if a masked job decides by the differences between models, which nodes add to
-	// sums over any group. Sums with and without a node reveal its differences.
+	// Differences is true if a masked job decides by the differences between models, which nodes
+	// add to sums over any group. Sums with and without a node reveal its differences.
 	Differences bool
 }
 

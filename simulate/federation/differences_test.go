@@ -29,8 +29,9 @@ func returns(kind schemas.Kind) *schemas.Schema {
 	case schemas.Numeric:
 		label.Max = 1000
 	}
-	return &schemas.Schema{Name: "tills", Unit: "receipt", Label: "returned", Columns: []schemas.Column{
-		{Name: "a", Kind: schemas.Numeric, Max: 10}, {Name: "b", Kind: schemas.Numeric, Max: 10}, label}}
+	return &schemas.Schema{Name: "tills", Unit: "receipt", Label: "returned",
+		Columns: []schemas.Column{
+			{Name: "a", Kind: schemas.Numeric, Max: 10}, {Name: "b", Kind: schemas.Numeric, Max: 10}, label}}
 }
 
 // returnRows returns n rows in which the label depends on b with the given slope.
@@ -143,7 +144,8 @@ func TestAMaskedNetworkReleasesWhileNodesComeAndGo(t *testing.T) {
 				s.t.Errorf("period %d with %d nodes: %s with %d: %s", period, len(on), run.Outcome, run.Parties,
 					run.Reason)
 			}
-			if alerts := s.overview().Concerns; len(alerts) > 0 && strings.Contains(fmt.Sprint(alerts), "set") {
+			if alerts := s.overview().Concerns; len(alerts) > 0 &&
+				strings.Contains(fmt.Sprint(alerts), "set") {
 				s.t.Errorf("period %d: %v", period, alerts)
 			}
 			runs = s.afterTrials(run.Number)
@@ -198,15 +200,16 @@ func (s *shops) afterTrials(run uint64) uint64 {
 	return max(run, status.Runs[0].Number)
 }
 
-// Each seed has a masked and a plain federation with the same rows. After a first release, the rows that
-// arrive follow another slope, which may be too small to matter.
+// Each seed has a masked and a plain federation with the same rows. After a first release, the rows
+// that arrive follow another slope, which may be too small to matter.
 func TestAMaskedNetworkDecidesLikeAPlainOne(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	const seeds, maxDifferent = 40, 4
 	var outcomes [seeds][2]string
 	t.Run("seeds", func(t *testing.T) {
 		for seed := range uint64(seeds) {
-			kind := []schemas.Kind{schemas.Boolean, schemas.Numeric, schemas.Boolean, schemas.Category}[seed%4]
+			kind := []schemas.Kind{schemas.Boolean, schemas.Numeric, schemas.Boolean,
+				schemas.Category}[seed%4]
 			for i, updates := range []string{"plain", "masked"} {
 				t.Run(fmt.Sprint(seed, updates), func(t *testing.T) {
 					withShops(t, seed, 1, 4, func(s *shops) {
@@ -243,8 +246,8 @@ func TestAMaskedNetworkDecidesLikeAPlainOne(t *testing.T) {
 	}
 }
 
-// changeReturns adds rows at the first three nodes. Depending on the seed, they are like the earlier
-// ones, follow a new slope, or have a wrong slope in their training split.
+// changeReturns adds rows at the first three nodes. Depending on the seed, they are like the
+// earlier ones, follow a new slope, or have a wrong slope in their training split.
 func (s *shops) changeReturns(seed uint64) {
 	kind := s.cfg.Schema.LabelColumn().Kind
 	slopes := [][2]float64{{.3, .3}, {.6, .6}, {0, .3}, {.4, .4}, {-.3, .3}}[seed/4%5]
@@ -277,7 +280,8 @@ func TestTheGateHoldsAWorseMaskedNetwork(t *testing.T) {
 				s.submitNetwork(narrow, withMasks, named("second"))
 				<-stopped
 				run := s.endedRun("second", 1)
-				if run.Outcome != "held" || !strings.Contains(run.Reason, "worse than release 1: within nodes") {
+				if run.Outcome != "held" || !strings.Contains(run.Reason,
+					"worse than release 1: within nodes") {
 					s.t.Error(run)
 				}
 				s.t.Log(run.Reason)
@@ -287,8 +291,8 @@ func TestTheGateHoldsAWorseMaskedNetwork(t *testing.T) {
 	}
 }
 
-// A release that no complete set has measured shows the metrics of the last one that was. A run from
-// scratch keeps its statistics.
+// A release that no complete set has measured shows the metrics of the last one that was. A run
+// from scratch keeps its statistics.
 func TestAMaskedNetworkWithoutACompleteSet(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 2, 1, 4, func(s *shops) {
@@ -323,7 +327,8 @@ func TestAMaskedNetworkWithoutACompleteSet(t *testing.T) {
 		}
 		if now.Release <= measured.Release || now.Standing.GetMeasuredRelease() != measured.Release ||
 			now.Standing.MeasuredMs == 0 || !strings.Contains(s.headline(), " of 20") {
-			s.t.Errorf("release %d after %d: %v; %s", now.Release, measured.Release, now.Standing, s.headline())
+			s.t.Errorf("release %d after %d: %v; %s", now.Release, measured.Release, now.Standing,
+				s.headline())
 		}
 		s.switchOn(NodeName(3))
 	}, withReturns(schemas.Boolean, 400, 0))
@@ -358,7 +363,8 @@ func TestAMaskedJobMakesItsOwnBacktest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
 				s.importShift(10)
-				// In a recurring job, a trial on the shifted rows would race with the check of release 1.
+				// In a recurring job, a trial on the shifted rows would race with the check of
+				// release 1.
 				req := s.fromFiles(impersonal, withMasks, change, func(d *job.Description) { d.Every = 0 })
 				req.Spec.Differences = jobspec.CanUseDifferences(req.Spec)
 				req.WantsBacktest = true
@@ -394,7 +400,8 @@ func TestDifferencesAreSummedOverGroups(t *testing.T) {
 		})
 		s.endedRun("job", 1)
 		rounds := s.job("job").Rounds
-		if r := rounds[2]; len(r.Masking.Groups) != 2 || r.Evaluation.Nodes != 70 || r.Evaluation.Examples != 0 {
+		if r := rounds[2]; len(r.Masking.Groups) != 2 || r.Evaluation.Nodes != 70 ||
+			r.Evaluation.Examples != 0 {
 			s.t.Error(r)
 		}
 		published := map[string]bool{}

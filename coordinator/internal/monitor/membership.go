@@ -123,16 +123,19 @@ func (a *assessor) addMembership(cause memberships) {
 	a.add(c, fix, cause.nodes()...).ofSets = true
 }
 
-// dependsOnSets reports whether changes in a job's fixed sets need a person. A masked network trains and
-// releases without complete sets, but needs one to get metrics and to detect drift.
+// dependsOnSets reports whether changes in a job's fixed sets need a person. A masked network
+// trains and releases without complete sets, but needs one to get metrics and to detect drift.
 func (a *assessor) dependsOnSets(j *state.Job, m rounds.Membership) bool {
-	lost := func(node string) bool { return slices.Contains(m.Leaves, node) || slices.Contains(m.Replaced, node) }
+	lost := func(node string) bool {
+		return slices.Contains(m.Leaves, node) ||
+			slices.Contains(m.Replaced, node)
+	}
 	intact := func(set []string) bool { return !slices.ContainsFunc(set, lost) }
 	return !j.Declared().Differences || a.lacksSets(j) || !slices.ContainsFunc(j.Fixed, intact)
 }
 
-// withoutVoters drops the newcomers of a masked network, unless it needs new sets anyway. They train and
-// vote without a set, so they are no reason to regroup.
+// withoutVoters drops the newcomers of a masked network, unless it needs new sets anyway. They
+// train and vote without a set, so they are no reason to regroup.
 func withoutVoters(j *state.Job, m rounds.Membership) rounds.Membership {
 	members := m
 	members.Joins = nil

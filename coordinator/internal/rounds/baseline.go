@@ -76,8 +76,8 @@ func (rs *Rounds) baseline(
 	return b, err
 }
 
-// discardWeights replaces the starting model in b, which may be nil, with an untrained model that has the
-// same statistics.
+// discardWeights replaces the starting model in b, which may be nil, with an untrained model that
+// has the same statistics.
 func (rs *Rounds) discardWeights(ctx context.Context, p *ParsedJob, b *choirv1.Baseline) error {
 	if len(b.GetStart()) == 0 {
 		return nil

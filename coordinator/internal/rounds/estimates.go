@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// estimates turns the differences in a round's sum into an estimate for each model. It returns nil if the
-// round has no differences, or too few nodes have validation rows.
+// estimates turns the differences in a round's sum into an estimate for each model. It returns nil
+// if the round has no differences, or too few nodes have validation rows.
 func (rs *Rounds) estimates(
 	ctx context.Context, j *state.Job, r *state.Round, all *roundUpdates,
 ) ([]*choirv1.Estimate, error) {
@@ -34,7 +34,8 @@ func (rs *Rounds) estimates(
 		}
 		round.Stats = m.Statistics
 	}
-	return p.forRound(r).Differences(r.Kind, len(r.Candidates)).Estimate(all.sum.Differences, round), nil
+	return p.forRound(r).Differences(r.Kind, len(r.Candidates)).Estimate(all.sum.Differences,
+		round), nil
 }
 
 // explainEstimate records in the job's status which nodes leave a round of differences with too few
@@ -60,8 +61,8 @@ func (u *unmasking) explainEstimate() {
 	})
 }
 
-// fewestNodes returns the number of nodes without which a job opens no round. Other masked jobs wait for a
-// complete fixed set instead.
+// fewestNodes returns the number of nodes without which a job opens no round. Other masked jobs
+// wait for a complete fixed set instead.
 func fewestNodes(j *state.Job, spec *choirv1.JobSpec) int {
 	if j.Declared().Differences {
 		return max(int(spec.MinimumCohort), j.SmallestSet())
@@ -69,8 +70,8 @@ func fewestNodes(j *state.Job, spec *choirv1.JobSpec) int {
 	return int(spec.MinimumCohort)
 }
 
-// keepsStatistics reports whether a masked network's next run must keep the served model's statistics,
-// because new ones would describe fewer than half of the nodes in its fixed sets.
+// keepsStatistics reports whether a masked network's next run must keep the served model's
+// statistics, because new ones would describe fewer than half of the nodes in its fixed sets.
 func (rs *Rounds) keepsStatistics(ctx context.Context, s *state.State, j *state.Job) bool {
 	if !j.Declared().Differences {
 		return false
@@ -87,8 +88,9 @@ func (rs *Rounds) keepsStatistics(ctx context.Context, s *state.State, j *state.
 // statisticsPatience is how long a masked network's later run waits for a complete fixed set.
 const statisticsPatience = 10 * time.Second
 
-// checkStatisticsWait fails a run whose fixed sets have become incomplete since it planned new statistics.
-// The retry keeps the served model's. A run that needs new statistics for another reason waits.
+// checkStatisticsWait fails a run whose fixed sets have become incomplete since it planned new
+// statistics. The retry keeps the served model's. A run that needs new statistics for another
+// reason waits.
 func checkStatisticsWait(s *state.State, j *state.Job, free []string, waited time.Duration) error {
 	optional := j.Plan.Trial || j.Plan.Why == review.Due
 	if !j.Declared().Differences || len(nextWholeSets(j)) == 0 || j.Served.IsZero() || !optional ||
@@ -98,9 +100,9 @@ func checkStatisticsWait(s *state.State, j *state.Job, free []string, waited tim
 	return abandonf("no fixed set is complete, so the run cannot collect new statistics")
 }
 
-// withoutValidationRows returns the nodes that an evaluation round of differences must leave out, because
-// their groups would otherwise send zeros; see secagg.Group.Evaluates. It returns none if too few would
-// remain, so that the round can close without a result.
+// withoutValidationRows returns the nodes that an evaluation round of differences must leave out,
+// because their groups would otherwise send zeros; see secagg.Group.Evaluates. It returns none if
+// too few would remain, so that the round can close without a result.
 func (m maskedAggregation) withoutValidationRows(roster *secagg.Roster) map[string]bool {
 	if !m.declared.Differences || m.initial.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		return nil

@@ -14,7 +14,8 @@ import (
 
 // maskedNetwork returns a recurring job with one fixed set, whose next round collects statistics.
 func maskedNetwork(t *testing.T, plan review.Plan) *state.Job {
-	spec, err := proto.Marshal(&choirv1.JobSpec{Name: "j", Schema: []byte("{}"), Rounds: 12, EveryMs: 1,
+	spec, err := proto.Marshal(&choirv1.JobSpec{Name: "j", Schema: []byte("{}"), Rounds: 12,
+		EveryMs:       1,
 		MinimumCohort: 3, Differences: true, Algorithm: []byte(`{"privacy": {"updates": "masked"}}`)})
 	if err != nil {
 		t.Fatal(err)

@@ -52,7 +52,8 @@ func TestTrainingWaitsOnlyIfNoSetIsComplete(t *testing.T) {
 	})
 }
 
-// The sum of a set with the newcomer, minus the members' unmasked reports, would reveal the newcomer.
+// The sum of a set with the newcomer, minus the members' unmasked reports, would reveal the
+// newcomer.
 func TestANewcomerAmongPlainReportersNeedsMoreNewcomers(t *testing.T) {
 	withLeader(t, "a b c d", func(t *testing.T, l *testLeader) {
 		spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: mechanism.Masked}})
@@ -63,7 +64,8 @@ func TestANewcomerAmongPlainReportersNeedsMoreNewcomers(t *testing.T) {
 		j.Fixed = [][]string{{"a", "b", "c"}}
 		s.Tables = map[string]state.TableReports{j.Table: {Plain: j.Fixed[0]}}
 		notes := fmt.Sprint(WithoutSet(&s, &j, presence.Statuses{"d": {Protocol: protocol.Current}}, nil))
-		for _, want := range []string{"no fixed set contains d", "3 nodes that have sent no unmasked reports"} {
+		for _, want := range []string{"no fixed set contains d",
+			"3 nodes that have sent no unmasked reports"} {
 			if !strings.Contains(notes, want) {
 				t.Errorf("the notes lack %q: %s", want, notes)
 			}

@@ -39,8 +39,8 @@ func (u *unmasking) rulesOutRelease(validates map[string]bool) bool {
 		slices.ContainsFunc(u.withheld, func(node string) bool { return validates[node] }))
 }
 
-// byValidationRows splits the round's cohort into the nodes that have announced no validation rows, and
-// the others.
+// byValidationRows splits the round's cohort into the nodes that have announced no validation rows,
+// and the others.
 func (u *unmasking) byValidationRows(validates map[string]bool) (without, able []string) {
 	return partition(slices.Clone(u.round.Cohort), func(node string) bool {
 		has, known := validates[node]

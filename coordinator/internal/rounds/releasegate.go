@@ -83,7 +83,8 @@ func (rs *Rounds) passGate(
 	case r.absent:
 		why = releasegate.Check(p.Task, own, nil)
 	case evaluated && !p.Declared.Synthetic:
-		why = cmp.Or(releasegate.Check(p.Task, own, &served), whyNotOnRecentRows(s.Jobs[cmd.Job], r.Release))
+		why = cmp.Or(releasegate.Check(p.Task, own, &served),
+			whyNotOnRecentRows(s.Jobs[cmd.Job], r.Release))
 	case r.incomparable != "":
 		why = reasons.New(reasons.NotCompared, r.Version, r.incomparable)
 	default:
@@ -94,8 +95,8 @@ func (rs *Rounds) passGate(
 	return nil
 }
 
-// whyNotOnRecentRows holds the model of a masked network that would replace another job's release of
-// recent rows, if no fixed set has compared the two on those rows.
+// whyNotOnRecentRows holds the model of a masked network that would replace another job's release
+// of recent rows, if no fixed set has compared the two on those rows.
 func whyNotOnRecentRows(j *state.Job, served state.Release) *reasons.Reason {
 	if !j.Declared().Differences || !j.Declared().NodesEvaluate || j.Review != nil ||
 		served.Job == j.Name || served.Train.All() || !j.Plan.Validation.All() {

@@ -135,8 +135,8 @@ func holdReason(r Release, code reasons.Code, more ...any) *reasons.Reason {
 }
 
 // startFromServed makes a recurring job's next run start from the release that nodes currently
-// serve. With plan.NewWeights, b.Start has only that release's statistics. The caller must first check
-// with whyHeld that the job is not on hold.
+// serve. With plan.NewWeights, b.Start has only that release's statistics. The caller must first
+// check with whyHeld that the job is not on hold.
 func (t *transition) startFromServed(
 	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline, plan review.Plan,
 ) (err error) {

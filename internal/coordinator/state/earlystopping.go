@@ -33,8 +33,8 @@ type Best struct {
 	// is nil for jobs without fixed sets.
 	Sets map[string]stopping.SetLoss `json:",omitempty"`
 
-	// Pool evaluates the pool of rounds that ended with this model, in a device job. In a job that decides
-	// by differences, it takes the place of Evaluation.
+	// Pool evaluates the pool of rounds that ended with this model, in a device job. In a job that
+	// decides by differences, it takes the place of Evaluation.
 	Pool stopping.Point `json:",omitzero"`
 }
 
@@ -235,7 +235,8 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	if r == nil {
 		return Contender{}, Evaluation{}, false
 	}
-	ids, evaluations := r.Candidates, j.Deciding(r)
+	ids := r.Candidates
+	evaluations := j.Deciding(r)
 	if last := len(ids) - 1; r.HasRival || last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {

@@ -14,8 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job with JobSpec.differences decides by estimates, which cover all nodes of a round. Its evaluations
-// cover only the complete fixed sets, and are for display. Package difference explains why.
+// A job with JobSpec.differences decides by estimates, which cover all nodes of a round. Its
+// evaluations cover only the complete fixed sets, and are for display. Package difference explains
+// why.
 
 // Estimate is the stored form of a choirv1.Estimate.
 type Estimate struct {
@@ -36,7 +37,8 @@ const (
 // readEstimates validates and converts the estimates with which a round closes.
 func (j *Job) readEstimates(r *Round, messages []*choirv1.Estimate) (all []Estimate, _ error) {
 	if len(messages) > 0 && (!j.Declared().Differences || len(messages) != r.evaluatedModels()) {
-		return nil, fmt.Errorf("%w: round %d cannot have %d estimates", ErrFormat, r.Number, len(messages))
+		return nil, fmt.Errorf("%w: round %d cannot have %d estimates", ErrFormat, r.Number,
+			len(messages))
 	}
 	inRange := func(x int64) bool { return -maxEstimate <= x && x <= maxEstimate }
 	for i, m := range messages {
@@ -84,7 +86,8 @@ func (j *Job) shownEvaluations(
 	return shown
 }
 
-// IsEstimate reports whether only the evaluation's differences from others of its round are accurate.
+// IsEstimate reports whether only the evaluation's differences from others of its round are
+// accurate.
 func (e Evaluation) IsEstimate() bool { return e.estimate }
 
 // evaluation returns an evaluation that has the estimate's primary metric, loss and sample size.
@@ -132,10 +135,12 @@ func within(labelTask task.Task, reference, variant Evaluation, ppm int64) bool 
 
 // gap says how the primary metric of an estimate compares with another's.
 func gap(labelTask task.Task, e, other Evaluation) string {
-	return difference.Gap(labelTask.Figures()[0], e.primaryMetric(labelTask), other.primaryMetric(labelTask))
+	return difference.Gap(labelTask.Figures()[0], e.primaryMetric(labelTask),
+		other.primaryMetric(labelTask))
 }
 
-// RequiredSets returns the fixed sets that take part in the job's decisions only if they are complete.
+// RequiredSets returns the fixed sets that take part in the job's decisions only if they are
+// complete.
 func (j *Job) RequiredSets() [][]string {
 	if j.Declared().Differences {
 		return nil
@@ -149,8 +154,8 @@ func (j *Job) needsSet() func(node string) bool {
 	return func(node string) bool { return sets[node] != nil && !j.Declared().Differences }
 }
 
-// TrainingStatus returns the evaluation of a closed training round's starting model for display. Of an
-// estimate, it returns only what is accurate.
+// TrainingStatus returns the evaluation of a closed training round's starting model for display. Of
+// an estimate, it returns only what is accurate.
 func (r *Round) TrainingStatus(labelTask task.Task) *choirv1.EvaluationSum {
 	if len(r.Estimates) == 0 {
 		return r.Evaluation[0].Status(labelTask)

@@ -72,7 +72,8 @@ func (m maskedRules) countSets(c *choirv1.CloseRound, record *audit.GroupsCounte
 			ErrFormat)
 	}
 	measured := func(e *choirv1.EvaluationSum) bool { return e.Examples > 0 }
-	own.Blind = own.Apart() && len(m.j.RequiredSets()) > 0 && !slices.ContainsFunc(c.Evaluations, measured)
+	own.Blind = own.Apart() && len(m.j.RequiredSets()) > 0 &&
+		!slices.ContainsFunc(c.Evaluations, measured)
 	return nil
 }
 

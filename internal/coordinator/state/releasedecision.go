@@ -59,7 +59,8 @@ func notReleased(why *reasons.Reason) *reasons.Reason {
 // message shows the primary metric of both models.
 func compareMetrics(labelTask task.Task, served, own Evaluation) *reasons.Reason {
 	if own.estimate && served.primaryMetric(labelTask) != task.Unknown {
-		return reasons.New(reasons.DiffersFromServed, labelTask.Figures()[0].Title, gap(labelTask, own, served))
+		return reasons.New(reasons.DiffersFromServed, labelTask.Figures()[0].Title,
+			gap(labelTask, own, served))
 	}
 	return reasons.New(reasons.NotBetter, labelTask.Figures()[0].Title,
 		decimal(served.primaryMetric(labelTask)),

@@ -95,7 +95,8 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 			"is too large; the limits are %d and %d",
 			ErrFormat, p.Margin, len(p.Why), maxMargin, maxReasonBytes)
 	case p.NewWeights && (p.FromScratch || !j.Declared().Differences):
-		err = fmt.Errorf("%w: only a masked network starts from new weights without new statistics", ErrFormat)
+		err = fmt.Errorf("%w: only a masked network starts from new weights without new statistics",
+			ErrFormat)
 	case p.FromScratch && !j.MayRenew():
 		err = fmt.Errorf("%w: the job's terms do not allow collecting new statistics", ErrState)
 	default:

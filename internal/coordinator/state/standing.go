@@ -31,18 +31,19 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 	return out
 }
 
-// partlyMeasured returns the number of nodes behind the metrics of a masked network's release, or 0 if
-// they are all of the job's nodes.
+// partlyMeasured returns the number of nodes behind the metrics of a masked network's release, or 0
+// if they are all of the job's nodes.
 func (s *State) partlyMeasured(r Release) int64 {
-	j, nodes := s.Jobs[r.Job], r.Variants[0].Evaluation.Nodes
+	j := s.Jobs[r.Job]
+	nodes := r.Variants[0].Evaluation.Nodes
 	if j == nil || !j.Declared().Differences || nodes >= int64(len(s.Eligible(j.MustSpec()))) {
 		return 0
 	}
 	return nodes
 }
 
-// lastMeasured returns r, unless it was released while no fixed set was complete. It then returns the
-// newest earlier release of its job that has metrics, if there is one.
+// lastMeasured returns r, unless it was released while no fixed set was complete. It then returns
+// the newest earlier release of its job that has metrics, if there is one.
 func (s *State) lastMeasured(r Release) Release {
 	if !r.Unmeasured {
 		return r

@@ -149,7 +149,8 @@ func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []templa
 	return charts
 }
 
-// estimatedCurves is learningCurves for a masked network, whose training rounds have only differences.
+// estimatedCurves is learningCurves for a masked network, whose training rounds have only
+// differences.
 func estimatedCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
 	var titles []string
 	lines := map[string]plot.Line{}

@@ -16,9 +16,10 @@ import (
 var doubtfulStatuses = regexp.MustCompile(`(?i)abandon|expired|draft|delete|trash|fraud|test|error|` +
 	`invalid|revers|disput|unavailable|restock|lost|quote|incomplete|abort`)
 
-// sortStatuses returns the statuses that cancel a line: those that the column has, and the usual ones
-// of later exports. It also returns the column's unknown statuses, which count as sales. `chosen` is
-// Choices.Cancelled. The first result is nil if the column seems to hold no statuses of orders.
+// sortStatuses returns the statuses that cancel a line: those that the column has, and the usual
+// ones of later exports. It also returns the column's unknown statuses, which count as sales.
+// `chosen` is Choices.Cancelled. The first result is nil if the column seems to hold no statuses of
+// orders.
 func (p *profile) sortStatuses(chosen []string) (cancelled, unknown []string) {
 	values := p.nonNullWords()
 	if p.words == nil { // too many to count

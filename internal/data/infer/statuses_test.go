@@ -65,7 +65,10 @@ func TestCancelledNamesAStatus(t *testing.T) {
 }
 
 func TestImportsRefuseAnUnknownStatus(t *testing.T) {
-	text := salesLines(",quantity,status", func(i int) string { return fmt.Sprintf(",%d,paid", 1+i%3) })
+	text := salesLines(",quantity,status", func(i int) string {
+		return fmt.Sprintf(",%d,paid",
+			1+i%3)
+	})
 	s := draftForecast(t, "quantity", text)
 	for _, c := range []struct {
 		status        string

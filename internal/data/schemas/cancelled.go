@@ -12,7 +12,8 @@ import (
 // those, so a draft lists the ones that it sees, and an import refuses one that is not listed,
 // unless it is a usual status of a sale.
 
-// cancelStems matches the start of a word that says that an order was cancelled, refused or paid back.
+// cancelStems matches the start of a word that says that an order was cancelled, refused or paid
+// back.
 const cancelStems = `(?:cancel|refund|\bvoid|\breturn(?:ed|s)?\b|storn|erstatt|retour|annul|\banul|` +
 	`rembours|reembols|rimbors|devuelt|devolvid|отмен|` +
 	`fail(?:ed|ure)|declined|rejected|denied|chargeback|fehlgeschlagen|abgelehnt|refusé|échoué|` +
@@ -58,8 +59,8 @@ const saleWords = `paid unpaid payment authorized authorised captured settled ch
 // plainStatus returns a status in lower case, with spaces between its words.
 func plainStatus(status string) string { return wordGaps.Replace(strings.ToLower(Narrow(status))) }
 
-// SaysCancelled reports whether a status seems to undo a sale, as "Cancelled by seller" and "failed"
-// do, and "not cancelled" and "partially refunded" do not.
+// SaysCancelled reports whether a status seems to undo a sale, as "Cancelled by seller" and
+// "failed" do, and "not cancelled" and "partially refunded" do not.
 func SaysCancelled(status string) bool {
 	return cancelStem.MatchString(stillSold.ReplaceAllString(plainStatus(status), ";"))
 }

@@ -42,8 +42,8 @@ func SerialDate(text string) (date string, ok bool) {
 	return day.Add(sinceMidnight(text[digits+1:])).Format("2006-01-02 15:04:05.999"), true
 }
 
-// SerialFrom1904 converts a recent serial date that counts from 1904 to one that counts from 1900. It
-// returns any other text unchanged.
+// SerialFrom1904 converts a recent serial date that counts from 1904 to one that counts from 1900.
+// It returns any other text unchanged.
 func SerialFrom1904(text string) string {
 	const daysBetween = 1462
 	whole := text[:len(text)-len(strings.TrimLeft(text, "0123456789"))]

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// isOpen reports whether a step counts: it is known, and the shop was not closed. Features, examples,
-// evaluations and plots all skip the other steps.
+// isOpen reports whether a step counts: it is known, and the shop was not closed. Features,
+// examples, evaluations and plots all skip the other steps.
 func (t *Table) isOpen(step int) bool { return t.isKnown(step) && !t.closed[step-t.first] }
 
 const (
@@ -25,7 +25,8 @@ func (t *Table) findClosures(lines []int) {
 	t.openSteps = make([]int, len(lines))
 	var sold, open int
 	for i, n := range lines {
-		step, known := t.first+i, t.arrived[i] != 0
+		step := t.first + i
+		known := t.isKnown(step)
 		t.closed[i] = known && n == 0 && open > 0 && (sold >= minLines*open || t.isSteady(step))
 		if known && !t.closed[i] {
 			sold += n
@@ -35,8 +36,9 @@ func (t *Table) findClosures(lines []int) {
 	}
 }
 
-// isSteady reports whether the shop's totals before a step, or its first ones, are too large and too
-// regular to be 0 by chance. This needs no unit, so it also works for a file with one total a day:
+// isSteady reports whether the shop's totals before a step, or its first ones, are too large and
+// too regular to be 0 by chance. This needs no unit, so it also works for a file with one total a
+// day:
 //
 //   - A total of n independent sales has a variance of at least its squared mean over n. Differences to
 //     the next season measure that variance without the weekly pattern.

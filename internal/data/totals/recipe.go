@@ -67,7 +67,8 @@ func (r *Recipe) Examples(t *Table) (rows []schemas.Row) {
 	return rows
 }
 
-// Row returns a series' row for any step, without features. Its label is NaN unless the step counts.
+// Row returns a series' row for any step, without features. Its label is NaN unless the step
+// counts.
 func (r *Recipe) Row(t *Table, s *Series, step int) schemas.Row {
 	total := make(schemas.Row, len(s.row))
 	t.write(total, s, step)

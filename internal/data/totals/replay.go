@@ -54,8 +54,8 @@ func (r *Recipe) Example(t *Table, c Case) schemas.Row {
 	return row
 }
 
-// Level returns the smoothed forecast in a row's features, and its typical error. Both are NaN if the
-// series had not sold.
+// Level returns the smoothed forecast in a row's features, and its typical error. Both are NaN if
+// the series had not sold.
 func (r *Recipe) Level(row schemas.Row) (level, scale float64) {
 	return row[r.lead+levelAt], row[r.lead+scaleAt]
 }
@@ -63,7 +63,8 @@ func (r *Recipe) Level(row schemas.Row) (level, scale float64) {
 // ScaleColumn returns the index of the column with the typical error.
 func (r *Recipe) ScaleColumn() int { return len(r.schema.Columns) - len(r.columns) + scaleAt }
 
-// Average returns a series' mean over the last seven open steps up to an origin. It is NaN without any.
+// Average returns a series' mean over the last seven open steps up to an origin. It is NaN without
+// any.
 func (r *Recipe) Average(t *Table, s *Series, origin int) float64 { return r.mean(t, s, origin, 7) }
 
 // First returns the first step with a sale, or End if there is none.

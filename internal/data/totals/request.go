@@ -154,8 +154,8 @@ func (r *Recipe) ForLog(t *Table, row schemas.Row) (key uint64) {
 	return mix(mix(s.id, uint64(step)), mix(uint64(t.length), uint64(r.Lead(row))))
 }
 
-// Outcome returns the total for a row, or NaN if its step does not count. Like the label of an example,
-// it is at least the label's minimum.
+// Outcome returns the total for a row, or NaN if its step does not count. Like the label of an
+// example, it is at least the label's minimum.
 func (r *Recipe) Outcome(t *Table, row schemas.Row) (total float64, step int) {
 	s, step := r.Locate(t, row)
 	return max(t.Total(s, step), r.low), step

@@ -111,8 +111,8 @@ func (t *Table) idle(s *Series, origin int) (steps int, sold bool) {
 	return t.openSteps[min(origin, t.End()-1)-t.first] - t.openSteps[int(s.totals[n-1].step)-t.first], true
 }
 
-// Total returns the total of a step, or NaN if the step does not count; see isOpen. A nil series has
-// sold nothing.
+// Total returns the total of a step, or NaN if the step does not count; see isOpen. A nil series
+// has sold nothing.
 func (t *Table) Total(s *Series, step int) float64 {
 	if !t.isOpen(step) || step < t.from {
 		return math.NaN()

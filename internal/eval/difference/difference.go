@@ -1,4 +1,5 @@
-// Package difference lets a masked network choose and release its models without complete fixed sets.
+// Package difference lets a masked network choose and release its models without complete fixed
+// sets.
 //
 // A node's evaluation contains row counts and label totals. These repeat between rounds, so only a
 // fixed set may sum them. For decisions, each node instead reports how much the models' mean errors
@@ -8,9 +9,9 @@
 //	numbers := layout.Encode(report, weight, secret) // on each node
 //	estimates := layout.Estimate(sum, round)         // on the leader
 //
-// The estimates take the place of evaluations in early stopping, the release rule and the gates. Their
-// differences are exact to three digits, but their levels and row counts are rough, and are never
-// shown. docs/internals/wire.md describes the format.
+// The estimates take the place of evaluations in early stopping, the release rule and the gates.
+// Their differences are exact to three digits, but their levels and row counts are rough, and are
+// never shown. docs/internals/wire.md describes the format.
 package difference
 
 import (
@@ -34,7 +35,8 @@ func Supports(s *schemas.Schema) bool {
 	return kind == schemas.Boolean || kind == schemas.Category || kind == schemas.Numeric
 }
 
-// Report holds what one node has measured in a round. Only Layout.Encode decides what leaves the node.
+// Report holds what one node has measured in a round. Only Layout.Encode decides what leaves the
+// node.
 type Report struct {
 	// Constant holds the errors of a constant prediction; see Labels.Errors.
 	Constant Errors
@@ -68,8 +70,8 @@ type Review struct {
 
 // Errors holds two means over rows. Lower values are better.
 type Errors struct {
-	// Metric is one minus the AUC or the accuracy. For a numeric label, it is the mean squared error as
-	// a fraction of the label's variance.
+	// Metric is one minus the AUC or the accuracy. For a numeric label, it is the mean squared
+	// error as a fraction of the label's variance.
 	Metric float64
 	Loss   float64
 }
@@ -97,7 +99,8 @@ func ErrorsOf(stats *schemas.Statistics, e *model.Evaluation) Errors {
 	case schemas.Category:
 		errors.Metric = 1 - float64(e.Correct)/rows
 	default:
-		// Rows of one class have no AUC. They count as a tie, or the sum of the weights would name the node.
+		// Rows of one class have no AUC. They count as a tie, or the sum of the weights would name
+		// the node.
 		errors.Metric = chanceAUC
 		if auc := task.Values(task.ByKind(kind), e)[0]; auc != task.Unknown {
 			errors.Metric = 1 - float64(auc)/million
@@ -106,8 +109,8 @@ func ErrorsOf(stats *schemas.Statistics, e *model.Evaluation) Errors {
 	return errors
 }
 
-// MetricStep returns the amount of which an evaluation's accuracy or AUC is a multiple. It reveals the
-// number of rows, so Layout.Encode hides it.
+// MetricStep returns the amount of which an evaluation's accuracy or AUC is a multiple. It reveals
+// the number of rows, so Layout.Encode hides it.
 func MetricStep(stats *schemas.Statistics, e *model.Evaluation) float64 {
 	switch kindOf(stats) {
 	case schemas.Numeric:

@@ -78,7 +78,8 @@ func TestDifferencesCarryThePublicWeight(t *testing.T) {
 	}
 }
 
-// A constant's loss gives a node's label rate. Two nodes that differ only in it must send the same numbers.
+// A constant's loss gives a node's label rate. Two nodes that differ only in it must send the same
+// numbers.
 func TestATrainingRoundSendsNoLevel(t *testing.T) {
 	l := Layout{Models: 1}
 	a := l.Encode(training(Errors{.5, .75}, Errors{.25, .625}), 64, [32]byte{})
@@ -88,8 +89,8 @@ func TestATrainingRoundSendsNoLevel(t *testing.T) {
 	}
 }
 
-// An exact ratio such as 17/53 would reveal its denominator. An exact level would, with the difference,
-// reveal the constant's loss.
+// An exact ratio such as 17/53 would reveal its denominator. An exact level would, with the
+// difference, reveal the constant's loss.
 func TestNumbersAreBlurred(t *testing.T) {
 	l := Layout{Models: 1, Reviews: 1}
 	report := training(Errors{.5, .5}, Errors{17. / 53, .3})
@@ -105,25 +106,29 @@ func TestNumbersAreBlurred(t *testing.T) {
 		t.Errorf("the lead varies by %g", spread)
 	}
 	if slices.Min(levels) > .26 || slices.Max(levels) < .49 {
-		t.Errorf("the level is between %g and %g; expected 0.25 to 0.5", slices.Min(levels), slices.Max(levels))
+		t.Errorf("the level is between %g and %g; expected 0.25 to 0.5", slices.Min(levels),
+			slices.Max(levels))
 	}
 }
 
 // A variant gets one more of 137 rows wrong at a single node. The sum must not give that number.
 func TestOneRowDoesNotRevealTheRowCount(t *testing.T) {
 	l := Layout{Models: 2, Reviews: 1}
-	report := Report{Models: []Model{{Errors: Errors{Metric: 20. / 137}}, {Errors: Errors{Metric: 21. / 137}}},
+	report := Report{Models: []Model{{Errors: Errors{Metric: 20. / 137}},
+		{Errors: Errors{Metric: 21. / 137}}},
 		Reviews: []Review{{}}, Step: 1. / 137, Stats: statistics(t, schemas.Boolean, 0, 1)}
 	var rows []float64
 	for secret := range byte(100) {
-		rows = append(rows, 640/l.decode(l.Encode(report, 640, [32]byte{1: secret})).models[1].excess.Metric)
+		rows = append(rows, 640/l.decode(l.Encode(report, 640,
+			[32]byte{1: secret})).models[1].excess.Metric)
 	}
 	if slices.Min(rows) > 100 || slices.Max(rows) < 240 {
 		t.Errorf("the sum implies %.0f to %.0f rows", slices.Min(rows), slices.Max(rows))
 	}
 }
 
-// After a drift, the constant's error exceeds the label's variance. Better models must still look better.
+// After a drift, the constant's error exceeds the label's variance. Better models must still look
+// better.
 func TestATrainingCurveHasNoFloor(t *testing.T) {
 	round := Round{Stats: statistics(t, schemas.Numeric, 2, 8)}
 	rmse := func(squared float64) int64 {
@@ -142,7 +147,8 @@ func gains(n int, mean float64) (s eval.Sample) {
 	return s
 }
 
-// The validation labels vary by 40 % less than the statistics say, which is 40 times the models' error.
+// The validation labels vary by 40 % less than the statistics say, which is 40 times the models'
+// error.
 func TestAGapIsRelativeToAGoodModelsOwnError(t *testing.T) {
 	report := Report{Constant: Errors{.6, .6},
 		Models:  []Model{{Errors: Errors{.0121, .0121}}, {Errors: Errors{.01, .01}}},
@@ -196,7 +202,8 @@ func TestALabelOfOneClassHasNoAUC(t *testing.T) {
 
 func TestExtremeNumbersFitTheirDigits(t *testing.T) {
 	huge := Errors{math.Inf(1), math.NaN()}
-	report := Report{Models: []Model{{Errors: huge}, {}}, Reviews: []Review{{Gain: gains(2, -1e30)}, {}}}
+	report := Report{Models: []Model{{Errors: huge}, {}},
+		Reviews: []Review{{Gain: gains(2, -1e30)}, {}}}
 	round := Round{Stats: statistics(t, schemas.Numeric, 2, 8), Reviewed: []uint32{0, 1}}
 	e := estimate(t, Layout{Models: 2, Reviews: 2}, round, node{report, 1 << 20})
 	if e[0].Metric <= e[1].Metric || review.ModelOf(e[0].Comparison).Gain.Exceeds(-25) {

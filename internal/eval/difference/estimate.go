@@ -26,8 +26,8 @@ type Round struct {
 	MinNodes int64
 }
 
-// Estimate returns an estimate for each model from the sum of the nodes' integers. The result is nil if
-// too few nodes have validation rows.
+// Estimate returns an estimate for each model from the sum of the nodes' integers. The result is
+// nil if too few nodes have validation rows.
 func (l Layout) Estimate(numbers []int64, round Round) (all []*choirv1.Estimate) {
 	s := l.decode(numbers)
 	minNodes := float64(max(round.MinNodes, 1))
@@ -83,8 +83,8 @@ func (e *estimator) setLevel(stats *schemas.Statistics) {
 	e.constant = e.first.plus(lead, -1)
 }
 
-// fit moves an error into the range that its rough level allows. It leaves room for the best model, whose
-// error is higher by `best`, which is at most 0.
+// fit moves an error into the range that its rough level allows. It leaves room for the best model,
+// whose error is higher by `best`, which is at most 0.
 func fit(x, level, best float64) float64 {
 	const slack = 1.25
 	return max(min(max(x, level/slack), level*slack), -best*slack)
@@ -122,8 +122,8 @@ func (e *estimator) rareRows() int64 {
 	return int64(math.Ceil(e.rows * (1 - slices.Max(e.shares))))
 }
 
-// metric converts an error to the task's primary metric, in millionths. An RMSE is a fraction of the
-// label's standard deviation.
+// metric converts an error to the task's primary metric, in millionths. An RMSE is a fraction of
+// the label's standard deviation.
 func (e *estimator) metric(errors Errors) int64 {
 	switch {
 	case e.kind == schemas.Numeric:
@@ -136,7 +136,8 @@ func (e *estimator) metric(errors Errors) int64 {
 }
 
 func (e *estimator) model(i int) *choirv1.Estimate {
-	m, errors := e.models[i], e.errors(i)
+	m := e.models[i]
+	errors := e.errors(i)
 	nodes := min(max(e.nodes-m.skipped, 0), e.nodes)
 	out := &choirv1.Estimate{Nodes: uint64(nodes), Rows: int64(e.rows * nodes / e.nodes),
 		Metric: e.metric(errors), Loss: millionths(errors.Loss),
@@ -163,7 +164,8 @@ func (e *estimator) baseline(errors Errors, r reviewSums) baseline.Metrics {
 	}
 	card := scorecard.Card{Weight: 1, Folds: scorecard.MaskedFolds * int64(e.nodes), Model: own,
 		Baselines: []scorecard.Pair{base}, Variances: []scorecard.Pair{variance}}
-	b := baseline.Metrics{Metric: e.metric(e.constant), Groups: int64(e.rows), RareGroups: e.rareRows()}
+	b := baseline.Metrics{Metric: e.metric(e.constant), Groups: int64(e.rows),
+		RareGroups: e.rareRows()}
 	if e.kind != schemas.Numeric {
 		b.Loss = millionths(e.constant.Loss)
 	}
@@ -174,7 +176,8 @@ func (e *estimator) baseline(errors Errors, r reviewSums) baseline.Metrics {
 	return b.Scored(card, e.kind, b.Groups, rareClasses)
 }
 
-// comparison returns moments with the same t statistic as the nodes' mean gain over the served model.
+// comparison returns moments with the same t statistic as the nodes' mean gain over the served
+// model.
 func (e *estimator) comparison(r reviewSums) *choirv1.ModelReview {
 	const maxT = 1e4
 	t := 0.0
@@ -183,7 +186,8 @@ func (e *estimator) comparison(r reviewSums) *choirv1.ModelReview {
 	}
 	n := math.Floor(e.rows)
 	voters := min(r.voters, e.nodes)
-	return &choirv1.ModelReview{Nodes: uint32(voters), WorseNodes: uint32(min(max(r.worse, 0), voters)),
+	return &choirv1.ModelReview{Nodes: uint32(voters),
+		WorseNodes: uint32(min(max(r.worse, 0), voters)),
 		Gain: &choirv1.Moments{Count: int64(n), Sum: int64(t * math.Sqrt(n) * eval.Grid),
 			Squares: int64(math.Ceil((n - 1 + t*t) * eval.Grid))}}
 }

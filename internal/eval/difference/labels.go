@@ -10,8 +10,8 @@ import (
 	"choir.example/model/task"
 )
 
-// Labels sums the labels of a node's validation rows. It serves as both the task and the predictor of
-// an evaluation, so that it can read the examples that the node has cached. It is not safe for
+// Labels sums the labels of a node's validation rows. It serves as both the task and the predictor
+// of an evaluation, so that it can read the examples that the node has cached. It is not safe for
 // concurrent use.
 type Labels struct {
 	task.Task
@@ -47,8 +47,8 @@ func (l *Labels) Measure(_, y []float32) model.Evaluation {
 	return model.Evaluation{}
 }
 
-// Errors returns the errors of the constant prediction that the job's statistics imply. If these lack
-// the classes' shares, it uses the node's own. e is any model's evaluation on the same rows.
+// Errors returns the errors of the constant prediction that the job's statistics imply. If these
+// lack the classes' shares, it uses the node's own. e is any model's evaluation on the same rows.
 func (l *Labels) Errors(e *model.Evaluation) Errors {
 	if l.counts == nil {
 		_, squared := l.Task.(squaredErrors).MeanSquaredErrors(e)

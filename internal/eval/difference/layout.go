@@ -17,20 +17,20 @@ type Layout struct {
 }
 
 // sums holds one node's report as it is sent, or the sum over nodes. Counts are unweighted, because
-// weights would identify the nodes that they count. Means are multiplied by the node's public weight,
-// and variances by its square.
+// weights would identify the nodes that they count. Means are multiplied by the node's public
+// weight, and variances by its square.
 type sums struct {
 	nodes, weight float64
-	// level holds the first model's errors to within a factor of two. It gives the scale for thresholds
-	// such as "3 % worse", and is sent only in an evaluation round.
+	// level holds the first model's errors to within a factor of two. It gives the scale for
+	// thresholds such as "3 % worse", and is sent only in an evaluation round.
 	level   Errors
 	models  []modelSums
 	reviews []reviewSums
 }
 
 type modelSums struct {
-	// excess is the model's errors minus the first model's. For the first model, it is its errors minus
-	// those of the constant prediction.
+	// excess is the model's errors minus the first model's. For the first model, it is its errors
+	// minus those of the constant prediction.
 	excess  Errors
 	skipped float64 // a count
 	// deviation and spread are the two results of gate.Distance.Means.
@@ -169,15 +169,16 @@ func (l Layout) Encode(r Report, weight int64, secret [32]byte) (numbers []int64
 	return numbers
 }
 
-// leadOf returns the metrics of a card minus those of its baseline, and their variances. It omits the
-// average precision and the MAE, which decide nothing.
+// leadOf returns the metrics of a card minus those of its baseline, and their variances. It omits
+// the average precision and the MAE, which decide nothing.
 func leadOf(r Review, stats *schemas.Statistics, secret [32]byte) (lead, variance [2]float64) {
 	kind := kindOf(stats)
 	card := r.Card.Masked(kind, 1, secret)
 	if card.Weight == 0 {
 		return lead, variance
 	}
-	metrics, unit := 1, 1.0
+	metrics := 1
+	unit := 1.0
 	switch kind {
 	case schemas.Category:
 		metrics = 2

@@ -130,7 +130,8 @@ func (d Distance) Unexplained() float64 {
 	return min(d.squaredErrors/max(d.totalSquares(), minVariance*d.rows), 1)
 }
 
-// totalSquares returns the sum of the squared deviations of the full model's predictions from their means.
+// totalSquares returns the sum of the squared deviations of the full model's predictions from their
+// means.
 func (d Distance) totalSquares() float64 {
 	total := d.squares
 	for _, sum := range d.sums {
@@ -152,8 +153,8 @@ func (d Distance) Millionths() uint32 {
 	return uint32(max(math.Round(d.Unexplained()*million), 1))
 }
 
-// Means returns the mean squared difference between the two models' predictions, and the variance of
-// the full model's. Both are 0 if there are too few rows.
+// Means returns the mean squared difference between the two models' predictions, and the variance
+// of the full model's. Both are 0 if there are too few rows.
 func (d Distance) Means() (deviation, spread float64) {
 	if d.rows < minRows {
 		return 0, 0

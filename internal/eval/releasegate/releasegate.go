@@ -43,7 +43,8 @@ type Score struct {
 	model.Evaluation
 	Values []int64 // the task's metrics, in millionths
 
-	// IsEstimate is true if only the differences between scores are accurate; see package difference.
+	// IsEstimate is true if only the differences between scores are accurate; see package
+	// difference.
 	IsEstimate bool
 
 	// Recent holds the losses on the newest rows, if the served release was trained only on those.
@@ -125,7 +126,8 @@ func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool)
 }
 
 func trailsWithinNodes(rival string, metric task.Figure, own, other int64) *reasons.Reason {
-	return reasons.New(reasons.TrailsWithinNodes, rival, metric.Title, difference.Gap(metric, own, other))
+	return reasons.New(reasons.TrailsWithinNodes, rival, metric.Title,
+		difference.Gap(metric, own, other))
 }
 
 // trailsOnRecentRows reports whether the losses a are clearly higher than b. After concept drift, a model

@@ -75,7 +75,8 @@ func (o *NodeReview) Scalars(masked bool) []int64 {
 	return t.scalars()
 }
 
-// VotesWorse reports whether one of Gains shows a new model to be clearly worse than the served one.
+// VotesWorse reports whether one of Gains shows a new model to be clearly worse than the served
+// one.
 func (o *NodeReview) VotesWorse(c eval.Comparison) bool { return c.Worse(voteZScore, o.MinEffect) }
 
 // set converts a node's sums to fixed point. It ensures that rounding does not make the variance

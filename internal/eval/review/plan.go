@@ -31,8 +31,8 @@ type Plan struct {
 	// FromScratch is true if the run trains from scratch. It then starts with a round that recomputes the
 	// column statistics.
 	FromScratch bool `json:"Anew,omitempty"`
-	// NewWeights replaces FromScratch in a masked network whose fixed sets are incomplete. The run starts
-	// from an untrained model with the served model's statistics.
+	// NewWeights replaces FromScratch in a masked network whose fixed sets are incomplete. The run
+	// starts from an untrained model with the served model's statistics.
 	NewWeights bool `json:",omitempty"`
 	// Trial is true for an extra run that immediately follows another run, to test a different
 	// range of rows or new column statistics.

@@ -21,8 +21,8 @@ type Past struct {
 	Grows bool
 	// ByPeriod is true if the job's schema has splitBy.
 	ByPeriod bool
-	// KeepsStatistics is true if the next run cannot collect new statistics. KeepsWeights is true if a run
-	// from scratch keeps the job's pretrained weights.
+	// KeepsStatistics is true if the next run cannot collect new statistics. KeepsWeights is true
+	// if a run from scratch keeps the job's pretrained weights.
 	KeepsStatistics, KeepsWeights bool
 }
 

@@ -38,7 +38,8 @@ type Declared struct {
 	// group's sum has been unmasked, the same nodes must be summed together for the rest of the
 	// job.
 	FixedGroups bool
-	// Differences is true if the job decides by the differences between models; see package difference.
+	// Differences is true if the job decides by the differences between models; see package
+	// difference.
 	Differences bool
 	// PaysAttempts is true if every attempt spends privacy budget, even one that fails.
 	PaysAttempts bool

@@ -9,14 +9,15 @@ import (
 )
 
 // CanUseDifferences reports whether a job may set JobSpec.differences: it trains a network under
-// masks, and each node can compare that network with a constant prediction. spec has its whole schema.
+// masks, and each node can compare that network with a constant prediction. spec has its whole
+// schema.
 func CanUseDifferences(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err == nil && difference.Supports(schema) && Declare(spec).trainsMaskedNetwork()
 }
 
-// NeedsCompleteSets reports whether a masked job can train or release only with complete fixed sets.
-// Other jobs need one only for their first statistics.
+// NeedsCompleteSets reports whether a masked job can train or release only with complete fixed
+// sets. Other jobs need one only for their first statistics.
 func (d Declared) NeedsCompleteSets() bool { return d.NeedsSets() && !d.Differences }
 
 func (d Declared) trainsMaskedNetwork() bool {
@@ -28,8 +29,8 @@ func (d Declared) sumsDifferences(kind choirv1.RoundKind) bool {
 	return d.Differences && kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 }
 
-// MayUnmaskAgain reports whether a round may have another attempt after its sum may have been unmasked.
-// Differences may be summed with and without a node, and devices never send a row twice.
+// MayUnmaskAgain reports whether a round may have another attempt after its sum may have been
+// unmasked. Differences may be summed with and without a node, and devices never send a row twice.
 func (d Declared) MayUnmaskAgain(kind choirv1.RoundKind) bool {
 	return d.sumsDifferences(kind) || d.UsesRowsOnce(kind)
 }

@@ -184,8 +184,8 @@ func (r Round) review() field {
 		write: func(s *fedavg.Sum, offset int, src []int64) { copy(s.Scalars[offset:], src) }}
 }
 
-// differences returns the section of a masked update that holds the differences between models. Nodes
-// send zeros unless the group evaluates.
+// differences returns the section of a masked update that holds the differences between models.
+// Nodes send zeros unless the group evaluates.
 func (r Round) differences(evaluates bool) field {
 	return field{name: "differences", length: r.Differences,
 		bounds: constantBounds(-review.MaxDigit, review.MaxDigit),

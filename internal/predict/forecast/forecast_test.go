@@ -42,7 +42,8 @@ func newShop(t *testing.T, items, days int, sales func(rng *rand.Rand, item, day
 	t.Helper()
 	job := &schemas.Schema{Name: "lines", Unit: "line", Label: "n",
 		History: &schemas.History{By: []string{"item"}, Step: "1d", Horizon: "14d", Totals: true},
-		Columns: []schemas.Column{{Name: "at", Kind: schemas.Time, Zone: "UTC"}, {Name: "item", Entity: true},
+		Columns: []schemas.Column{{Name: "at", Kind: schemas.Time, Zone: "UTC"},
+			{Name: "item", Entity: true},
 			{Name: "n", Kind: schemas.Numeric, Max: 1e6}}}
 	job.Complete()
 	must(t, job.Validate())
@@ -69,7 +70,8 @@ func newShop(t *testing.T, items, days int, sales func(rng *rand.Rand, item, day
 		Layers: []model.LayerSpec{{Kind: "dense", Units: 1}}}.Compile()
 	must(t, err)
 	s.model = &model.Model{Network: network, Schema: job}
-	s.model.Statistics, err = schemas.NewStatistics(job, schemas.Collect(job, s.recipe.Examples(s.table)))
+	s.model.Statistics, err = schemas.NewStatistics(job,
+		schemas.Collect(job, s.recipe.Examples(s.table)))
 	must(t, err)
 	return s
 }
@@ -174,7 +176,8 @@ func TestAYearlyPeakIsForecast(t *testing.T) {
 	}
 }
 
-// The model's correction for the slow item is as large as the floor that training adds to its scale.
+// The model's correction for the slow item is as large as the floor that training adds to its
+// scale.
 func TestABestSellerDoesNotDistortASlowItem(t *testing.T) {
 	for _, best := range []float64{300, 150_000} {
 		s := newShop(t, 2, 150, func(rng *rand.Rand, item, _ int) float64 {
@@ -183,7 +186,8 @@ func TestABestSellerDoesNotDistortASlowItem(t *testing.T) {
 		floor := releaseOf(s.model).floor
 		mix, all := s.serve(func(level float64) float64 { return level + floor })
 		for i, value := range all[0].values {
-			if low, high := mix.Window(all[0].rows[i], value); value < 1 || value > 4 || low > 2 || high >= 10 {
+			if low, high := mix.Window(all[0].rows[i], value); value < 1 || value > 4 || low > 2 ||
+				high >= 10 {
 				t.Fatalf("beside %v, a true 2 is forecast as %.1f, from %v to %v", best, value, low, high)
 			}
 		}
@@ -195,7 +199,8 @@ func TestAClosedWeekdayGetsNothing(t *testing.T) {
 		return float64(min(day%7, 1)) * poisson(rng, 50)
 	})
 	mix, all := s.serve(func(level float64) float64 { return level + 5 })
-	if low, high := mix.Window(all[0].rows[0], all[0].values[0]); all[0].values[0] != 0 || low != 0 || high != 0 {
+	if low, high := mix.Window(all[0].rows[0], all[0].values[0]); all[0].values[0] != 0 ||
+		low != 0 || high != 0 {
 		t.Errorf("Monday gets %v, from %v to %v", all[0].values[0], low, high)
 	}
 	if tuesday := all[0].values[1]; tuesday < 40 || tuesday > 60 {
@@ -204,7 +209,8 @@ func TestAClosedWeekdayGetsNothing(t *testing.T) {
 }
 
 func TestStockAndIntervalsCoverAsStated(t *testing.T) {
-	// Each item's demand wanders, so the errors of its days are not independent, as the textbook assumes.
+	// Each item's demand wanders, so the errors of its days are not independent, as the textbook
+	// assumes.
 	var level float64
 	wandering := func(rng *rand.Rand, _, day int) float64 {
 		if day == 0 {
@@ -236,7 +242,8 @@ func TestStockAndIntervalsCoverAsStated(t *testing.T) {
 					lasted += 1 / float64(len(all))
 				}
 			}
-			if math.Abs(lasted-p) > .05 || math.Abs(inside-.8) > .05 || whole != c.whole || cover.Warning() != "" {
+			if math.Abs(lasted-p) > .05 || math.Abs(inside-.8) > .05 || whole != c.whole ||
+				cover.Warning() != "" {
 				t.Errorf("%s at %v: %.2f of the stocks last, and intervals cover %.2f; whole: %v", name, p,
 					lasted, inside, whole)
 			}

@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/data/totals"
 )
 
-// Intervals and stock are the forecast plus a multiple of its typical error, as in the textbook. The
-// multiple is not a normal quantile, but that of the errors which smoothing has made at this node.
+// Intervals and stock are the forecast plus a multiple of its typical error, as in the textbook.
+// The multiple is not a normal quantile, but that of the errors which smoothing has made at this
+// node.
 
 const (
 	// warmUp is the number of steps that smoothing reads before its errors count.
@@ -26,8 +27,8 @@ const (
 // miss is an error of smoothing at one step.
 type miss struct{ said, scale, excess float64 }
 
-// replayPeriods returns the errors of recent periods of one series each, and the periods' length. That is
-// `steps`, unless the shop is too young.
+// replayPeriods returns the errors of recent periods of one series each, and the periods' length.
+// That is `steps`, unless the shop is too young.
 func (x *Mix) replayPeriods(steps int) (periods [][]miss, length int) {
 	t := x.table
 	length = min(steps, (x.origin-t.First()+1-warmUp)/2)
@@ -57,10 +58,11 @@ func (x *Mix) replayPeriods(steps int) (periods [][]miss, length int) {
 	return periods, length
 }
 
-// quantile returns the p-quantile of a sorted sample of errors. In a tail that the sample is too small
-// to show, it is at least as far out as that of the normal distribution.
+// quantile returns the p-quantile of a sorted sample of errors. In a tail that the sample is too
+// small to show, it is at least as far out as that of the normal distribution.
 func quantile(sorted []float64, p float64) float64 {
-	normal, n := math.Sqrt2*math.Erfinv(2*p-1), float64(len(sorted))
+	normal := math.Sqrt2 * math.Erfinv(2*p-1)
+	n := float64(len(sorted))
 	switch {
 	case n == 0:
 		return normal
@@ -132,8 +134,8 @@ func (x *Mix) scaleOf(row schemas.Row) float64 {
 	return x.unit
 }
 
-// dailyMargins holds the multiples for the bounds of one step. The sales of a slow series are skewed, so
-// there are groups by forecast over typical error, in ascending order.
+// dailyMargins holds the multiples for the bounds of one step. The sales of a slow series are
+// skewed, so there are groups by forecast over typical error, in ascending order.
 type dailyMargins []dailyMargin
 
 type dailyMargin struct{ upTo, low, high float64 }
@@ -161,10 +163,11 @@ func (x *Mix) replayDays() (all dailyMargins) {
 	return all
 }
 
-// Window returns the prediction interval around a row's mixed value. It has the release's quantiles, or
-// else covers 80 %.
+// Window returns the prediction interval around a row's mixed value. It has the release's
+// quantiles, or else covers 80 %.
 func (x *Mix) Window(row schemas.Row, value float64) (low, high float64) {
-	scale, all := x.scaleOf(row), x.daily()
+	scale := x.scaleOf(row)
+	all := x.daily()
 	margin := all[sort.Search(len(all)-1, func(g int) bool { return value <= all[g].upTo*scale })]
 	low = x.round(row, value+margin.low*scale)
 	high = x.round(row, value+margin.high*scale)

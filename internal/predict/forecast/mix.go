@@ -5,8 +5,9 @@
 //	mix.Adjust(rows, outputs)
 //	stock := mix.Cover(14, .9).Stock(rows, values)
 //
-// Weights and margins come from replaying the node's own totals, never from requests. Nothing is stored,
-// so imports and erasures take effect with the next table. Like a personal model, a Mix stays on its node.
+// Weights and margins come from replaying the node's own totals, never from requests. Nothing is
+// stored, so imports and erasures take effect with the next table. Like a personal model, a Mix
+// stays on its node.
 package forecast
 
 import (
@@ -66,8 +67,8 @@ func (x *Mix) Adjust(rows []schemas.Row, outputs []float32) {
 	}
 }
 
-// simpleForecasts computes the forecasts that need no model. Consecutive rows of one series and origin
-// share the work.
+// simpleForecasts computes the forecasts that need no model. Consecutive rows of one series and
+// origin share the work.
 type simpleForecasts struct {
 	*Mix
 	skipsLastYear bool
@@ -78,8 +79,8 @@ type simpleForecasts struct {
 	lastYear totals.LastYear
 }
 
-// of returns all parts but the model's. Each is the smoothed forecast if nothing else is known, and on a
-// weekday on which the shop no longer opens.
+// of returns all parts but the model's. Each is the smoothed forecast if nothing else is known, and
+// on a weekday on which the shop no longer opens.
 func (f *simpleForecasts) of(row schemas.Row) (p parts) {
 	level, scale := f.recipe.Level(row)
 	p = parts{level, level, level, level}

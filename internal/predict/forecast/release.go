@@ -26,9 +26,10 @@ func releaseOf(m *model.Model) release {
 	return r
 }
 
-// corrected returns the model's forecast for a row that has a level. The model corrects that level in
-// units of the series' scale plus a floor, which is a mean over all series. The floor steadies training,
-// but would let a best seller inflate the correction of a slow item, so it is removed here.
+// corrected returns the model's forecast for a row that has a level. The model corrects that level
+// in units of the series' scale plus a floor, which is a mean over all series. The floor steadies
+// training, but would let a best seller inflate the correction of a slow item, so it is removed
+// here.
 func (r release) corrected(row schemas.Row, output float32) float64 {
 	level, scale := r.recipe.Level(row)
 	if scale == 0 {
@@ -43,10 +44,10 @@ func (r release) clamp(value float64) float64 {
 	return min(max(value, label.Min), label.Max)
 }
 
-// output is the inverse of Statistics.Value. The ends of the label's range survive its rounding.
+// output is the inverse of Statistics.Value. The label's minimum survives its rounding.
 func (r release) output(value float64) float32 {
-	y, label := float32((value-r.shift)/r.unit), r.model.Schema.LabelColumn()
-	if value <= label.Min {
+	y := float32((value - r.shift) / r.unit)
+	if value <= r.model.Schema.LabelColumn().Min {
 		return math.Nextafter32(y, -math.MaxFloat32)
 	}
 	return y
@@ -60,8 +61,8 @@ func (r release) startingShare() float64 {
 	return .5
 }
 
-// Public is like Mix.Adjust, but mixes only the model and smoothing, with the starting weights. These
-// are the same on all nodes, so its results may leave a node.
+// Public is like Mix.Adjust, but mixes only the model and smoothing, with the starting weights.
+// These are the same on all nodes, so its results may leave a node.
 func Public(m *model.Model) func(rows []schemas.Row, outputs []float32) {
 	r := releaseOf(m)
 	share := r.startingShare()

@@ -45,8 +45,9 @@ const (
 	recentDays = 28
 )
 
-// replayWeights works in two steps. The errors of the last year divide the simple forecasts' part of the
-// starting weights. The errors on the cases that most resemble the coming steps then move all weights.
+// replayWeights works in two steps. The errors of the last year divide the simple forecasts' part
+// of the starting weights. The errors on the cases that most resemble the coming steps then move
+// all weights.
 func (x *Mix) replayWeights(p task.Predictor) Weights {
 	t := x.table
 	isForecast := func(c totals.Case) bool { return x.recipe.IsForecast(t, c) }
@@ -57,14 +58,15 @@ func (x *Mix) replayWeights(p task.Predictor) Weights {
 	}
 	start[ofModel] = x.startingShare()
 	// All series share last year's pattern, so a few recent days say little about it.
-	recurring, last := x.recurringCases(), ofAverage
+	recurring := x.recurringCases()
+	last := ofAverage
 	if recurring != nil {
 		last = ofLastYear
 	}
 	similar := x.replay(p, append(x.recentCases(), recurring...))
 	w := similar.best(start, ofModel, last)
-	// The model has trained on the days around these cases, and knows their passing trends. They can
-	// therefore show that it is worse than assumed, but not that it is better.
+	// The model has trained on the days around these cases, and knows their passing trends. They
+	// can therefore show that it is worse than assumed, but not that it is better.
 	if w[ofModel] > start[ofModel] {
 		w = similar.best(start, ofSmoothing, last)
 	}
@@ -87,10 +89,12 @@ func (x *Mix) recentCases() []totals.Case {
 	})
 }
 
-// recurringCases returns the cases of the coming steps one year ago, if they clearly repeated the year
-// before. All series share the shop's pattern, so a weaker resemblance may be a holiday that moves.
+// recurringCases returns the cases of the coming steps one year ago, if they clearly repeated the
+// year before. All series share the shop's pattern, so a weaker resemblance may be a holiday that
+// moves.
 func (x *Mix) recurringCases() []totals.Case {
-	t, then := x.table, x.origin-x.table.Year()
+	t := x.table
+	then := x.origin - t.Year()
 	if !t.HasLastYear(then) {
 		return nil
 	}

@@ -80,7 +80,8 @@ func StandingOfModel(m *choirv1.ModelOverview) Standing {
 		s.details = append(s.details, h.String())
 	}
 	s.Headline = pickHeadline(append(results, h))
-	// Each node shifts the weights of its mix to a baseline that does better, so nothing needs a fix.
+	// Each node shifts the weights of its mix to a baseline that does better, so nothing needs a
+	// fix.
 	if m.Standing.GetTotals() && s.Headline.Verdict == scorecard.NotBetter {
 		s.Headline.fix = ""
 	}

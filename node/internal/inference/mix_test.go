@@ -198,7 +198,8 @@ func TestAnOwnerCanFixTheWeights(t *testing.T) {
 	s := answeringServer(t)
 	s.deps.FixedMix = true
 	useForecast(t, s, januaryLines())
-	if got := askForecast(t, s, "?next=1").Weights; *got != (forecast.Weights{Model: .5, Smoothing: .5}) {
+	if got := askForecast(t, s, "?next=1").Weights; *got != (forecast.Weights{Model: .5,
+		Smoothing: .5}) {
 		t.Errorf("the weights are %v", got)
 	}
 }

@@ -8,8 +8,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addDifferences derives the differences of a masked update from its evaluations. `stats` holds the first
-// model's column statistics. r is nil in a training round, whose evaluation then stays on the node.
+// addDifferences derives the differences of a masked update from its evaluations. `stats` holds the
+// first model's column statistics. r is nil in a training round, whose evaluation then stays on the
+// node.
 func (w *Trainer) addDifferences(
 	t *choirv1.Task, s *ParsedJob, stats *schemas.Statistics, r *reviewer, u *fedavg.Update,
 ) error {

@@ -18,7 +18,8 @@ type comparer struct {
 	// evaluation until its last variant has been evaluated, and is nil otherwise. `current` holds
 	// the predictions of the model that is being evaluated.
 	full, current *gate.Recorder
-	// all holds, for each model evaluated so far, how much its predictions differ from its full model's.
+	// all holds, for each model evaluated so far, how much its predictions differ from its full
+	// model's.
 	all     []gate.Distance
 	scalars []int64
 }

@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The shop sells about 20 a day, and the model says 60. Half of that error remains in the fixed mix.
-// The node's own weights, or its offset, would remove nearly all of it.
+// The shop sells about 20 a day, and the model says 60. Half of that error remains in the fixed
+// mix. The node's own weights, or its offset, would remove nearly all of it.
 func TestScorecardOfTotalsHasFixedWeights(t *testing.T) {
 	lines := &schemas.Schema{Name: "s", Unit: "line", Label: "y",
 		History: &schemas.History{By: []string{"item"}, Horizon: "3d", Step: "1d", Totals: true},

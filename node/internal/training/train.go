@@ -92,7 +92,9 @@ func NodeSeed(t *choirv1.Task, node string) uint64 {
 }
 
 // trainOnRows is train for a job that has a schema and no differential privacy.
-func (w *Trainer) trainOnRows(ctx context.Context, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error) {
+func (w *Trainer) trainOnRows(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob,
+) (*fedavg.Update, error) {
 	var stats *schemas.Statistics
 	u, err := w.train(ctx, t, s, func(work *fedavg.Work) (model.Evaluation, error) {
 		m, err := w.globalModel(ctx, t, s)

@@ -91,7 +91,8 @@ func (f *fieldParser) checkStatus(c *schemas.Column, k int, text string) error {
 	return err
 }
 
-// findTimeFields tells the reader of a Parquet file or workbook which fields are durations or dates.
+// findTimeFields tells the reader of a Parquet file or workbook which fields are durations or
+// dates.
 func (f *tableReader) findTimeFields() {
 	const minSerialEnd = 36_526 // see schemas.IsRecentSerialDate
 	rows := f.table.typed

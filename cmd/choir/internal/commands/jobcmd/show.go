@@ -214,7 +214,10 @@ func (v *jobView) printRuns(out io.Writer) error {
 func (v *jobView) printRounds(out io.Writer) error {
 	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED",
 		"POOLED VALIDATION BEFORE"}
-	withinNodes := func(r roundView) bool { return r.Metrics.First() != nil && r.Metrics.Examples == 0 }
+	withinNodes := func(r roundView) bool {
+		return r.Metrics.First() != nil &&
+			r.Metrics.Examples == 0
+	}
 	if slices.ContainsFunc(v.Rounds, withinNodes) {
 		head[len(head)-1] = "VALIDATION BEFORE"
 	}

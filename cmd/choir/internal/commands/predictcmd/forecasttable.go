@@ -93,7 +93,8 @@ func numberOf(value *float32) any {
 // rowWriter returns a function that writes a row. The buffer's Flush reports any error.
 func rowWriter(out *bufio.Writer, header []string, asJSON bool) func([]any) {
 	if asJSON {
-		lines, object := json.NewEncoder(out), map[string]any{}
+		lines := json.NewEncoder(out)
+		object := map[string]any{}
 		return func(row []any) {
 			for i, name := range header {
 				object[name] = row[i]
@@ -101,7 +102,8 @@ func rowWriter(out *bufio.Writer, header []string, asJSON bool) func([]any) {
 			_ = lines.Encode(object)
 		}
 	}
-	table, cells := csvwriter.New(out), make([]string, len(header)) // it adds no buffer of its own
+	table := csvwriter.New(out) // it adds no buffer of its own
+	cells := make([]string, len(header))
 	_ = table.Write(header)
 	return func(row []any) {
 		for i, value := range row {

@@ -141,7 +141,8 @@ func TestReplayScoresTheMix(t *testing.T) {
 	})
 }
 
-// Sales rise or fall steadily. Smoothing lags behind the last total, and two stumps cannot catch up.
+// Sales rise or fall steadily. Smoothing lags behind the last total, and two stumps cannot catch
+// up.
 func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
 	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -31,8 +31,8 @@ type StockCoverage struct {
 	Reached     float64 `json:"reached"`
 }
 
-// coverage cuts each node's test period into consecutive periods, and forecasts each from its start.
-// It returns nil if there is nothing to forecast.
+// coverage cuts each node's test period into consecutive periods, and forecasts each from its
+// start. It returns nil if there is nothing to forecast.
 func (m *Model) coverage(f *fleet, seed uint64) *MixCoverage {
 	recipe := totals.NewRecipe(f.data.Schema)
 	c := &MixCoverage{Steps: f.testedLeads(recipe),

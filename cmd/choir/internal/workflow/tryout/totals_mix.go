@@ -70,7 +70,8 @@ func (m *Model) forecasts(node int, rows []schemas.Row) (values []float64) {
 	return values
 }
 
-// Note gives the weights, averaged over the nodes, and the coverage. Each sentence has its own line.
+// Note gives the weights, averaged over the nodes, and the coverage. Each sentence has its own
+// line.
 func (x *Mix) Note() string {
 	var mean forecast.Weights
 	nodes := float64(len(x.Weights))
