@@ -168,7 +168,7 @@ func (rs *Rounds) publicEvaluator(
 	}
 	return func(m *model.Model, predictor task.Predictor) (e model.Evaluation, _ error) {
 		owned := schemas.NewHoldings(schema, rows)
-		if m.Schema.Digest() == p.Schema.Digest() {
+		if m.Schema.Digest() == p.Schema.Digest() && m.Problem() != schemas.Totals {
 			t, err := task.OfModel(m)
 			if err != nil {
 				return e, err
@@ -176,9 +176,8 @@ func (rs *Rounds) publicEvaluator(
 			return task.EvaluateByBatch(t, predictor, m.Network.Outputs(), m.Statistics, rows,
 				owned.Before(rows)...), nil
 		}
-		// m has a different schema from the job. It must therefore be the served model, trained
-		// before the job's schema changed. To make m comparable with the job's new model, evaluate
-		// it with the new model's schema and statistics.
+		// m is a forecast that must be mixed, or the served model with an older schema. To make it
+		// comparable with the job's new model, evaluate it with that model's schema and statistics.
 		own, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return e, err

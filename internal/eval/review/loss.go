@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/eval"
 	"choir.example/internal/job/family"
 	"choir.example/internal/kernel"
+	"choir.example/internal/predict/forecast"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -27,13 +28,15 @@ const (
 
 // Loss computes a model's loss for each row: the squared error for a numeric label, the logarithm
 // of the item's rank for a recommender, the trainer's mean loss for a text, and otherwise the cross
-// entropy. It is not safe for concurrent use.
+// entropy. A model of totals is evaluated in its mix; see forecast.Public. A Loss is not safe for
+// concurrent use.
 type Loss struct {
 	// Observe, if not nil, receives the model's outputs for the rows that Evaluate adds to a sum.
 	Observe func(rows []schemas.Row, has [][]int32, outputs []float32)
 
 	labelTask task.Task
 	predictor task.Predictor
+	mix       func(rows []schemas.Row, outputs []float32)
 	stats     *schemas.Statistics
 	outputs   int
 	// unit is the standard deviation by which the errors of a numeric label are divided. It is 0
@@ -59,7 +62,8 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 		return nil, err
 	}
 	l := &Loss{labelTask: labelTask, predictor: task.Outputs(labelTask, p), stats: m.Statistics,
-		outputs: m.Network.Outputs(), scored: m.Schema.Problem() == schemas.Texts}
+		outputs: m.Network.Outputs(), scored: m.Schema.Problem() == schemas.Texts,
+		mix: forecast.Public(m)}
 	if m.Schema.LabelColumn().Kind == schemas.Numeric {
 		l.unit = 1
 		if _, stdDev := eval.LabelScale(unit); stdDev > 0 {
@@ -111,6 +115,9 @@ func (l *Loss) Predict(rows []schemas.Row, x, outputs []float32) {
 		l.adapter.read(rows)
 	}
 	l.predictor.Predict(x, outputs)
+	if l.adapter == nil { // an adapter mixes in the model's own schema
+		l.mix(rows, outputs)
+	}
 }
 
 // Form returns the task, the statistics and the number of outputs per row that Predict uses.

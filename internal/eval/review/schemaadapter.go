@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/forecast"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -64,7 +65,7 @@ func NewLossOn(
 	// Set `Grow` so that out-of-range numbers are clipped when rows are converted to the model's
 	// schema.
 	growing.Grow = true
-	o := &schemaAdapter{model: m, predictor: p, job: unit,
+	o := &schemaAdapter{model: m, predictor: p, mix: forecast.Public(m), job: unit,
 		terms:       schemas.NewTerms(&growing, m.Schema),
 		outputIndex: outputIndexes(m.Schema.LabelColumn(), job.LabelColumn())}
 	if rows != job {
@@ -86,6 +87,7 @@ func NewLossOn(
 type schemaAdapter struct {
 	model     *model.Model
 	predictor task.Predictor
+	mix       func(rows []schemas.Row, outputs []float32)
 	job       *schemas.Statistics
 	terms     *schemas.Terms
 	// toJob converts the rows to the job's schema. It is nil if they already have it.
@@ -94,7 +96,9 @@ type schemaAdapter struct {
 	// -1 if the model has none. It is nil for other kinds of label.
 	outputIndex []int
 
-	x, out []float32 // features and outputs of the rows last passed to the read method
+	// The rows last passed to the read method, in the model's schema, and their features and outputs.
+	rows   []schemas.Row
+	x, out []float32
 }
 
 // outputIndexes matches the label column of a job's schema with the label column of an older
@@ -129,11 +133,12 @@ func outputIndexes(older, job *schemas.Column) (places []int) {
 
 // read converts rows to the model's features, for the next call to Predict.
 func (o *schemaAdapter) read(rows []schemas.Row) {
-	width, row := o.model.Schema.Features(), make(schemas.Row, o.model.Schema.Values())
+	width := o.model.Schema.Features()
 	o.x, o.out = resize(o.x, len(rows)*width), resize(o.out, len(rows)*o.model.Network.Outputs())
-	for i := range rows {
-		o.terms.Into(row, rows[i])
-		o.model.Statistics.Features(row, o.x[i*width:][:width])
+	o.rows = o.rows[:0]
+	for i, row := range rows {
+		o.rows = append(o.rows, o.terms.Convert(row))
+		o.model.Statistics.Features(o.rows[i], o.x[i*width:][:width])
 	}
 }
 
@@ -156,6 +161,7 @@ const unknownLogit = -1e30
 // argument, because those features are encoded with the job's schema rather than the model's.
 func (o *schemaAdapter) Predict(_, outputs []float32) {
 	o.predictor.Predict(o.x, o.out)
+	o.mix(o.rows, o.out)
 	if o.outputIndex != nil {
 		for i := range outputs {
 			row, place := i/len(o.outputIndex), o.outputIndex[i%len(o.outputIndex)]

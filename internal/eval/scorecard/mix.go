@@ -13,9 +13,6 @@ func Mixed(p task.Predictor, mix *forecast.Mix) Predictor { return adjusted(Shar
 // FixedMix mixes a forecast of totals with the weights that all nodes start from. A node's own must
 // not leave it, so it reports the results of this mix instead. Other models stay as they are.
 func FixedMix(m *model.Model, shared Predictor) Predictor {
-	if m.Schema.Problem() != schemas.Totals {
-		return shared
-	}
 	return adjusted(shared, forecast.Public(m))
 }
 

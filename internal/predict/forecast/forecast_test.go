@@ -194,6 +194,24 @@ func TestABestSellerDoesNotDistortASlowItem(t *testing.T) {
 	}
 }
 
+// The model is wrong by half for all items. It happens to be right for the first, which is growing.
+func TestABestSellerDoesNotChooseTheWeights(t *testing.T) {
+	weights := func(volume float64) Weights {
+		s := newShop(t, 40, 120, func(rng *rand.Rand, item, day int) float64 {
+			if item == 0 {
+				return math.Round(volume * math.Exp(.04*float64(day)))
+			}
+			return steady(rng, item, day)
+		})
+		mix, _ := s.serve(func(level float64) float64 { return 1.5 * level })
+		return mix.Weights()
+	}
+	small, large := weights(5), weights(5000)
+	if math.Abs(small.Model-large.Model) > .02 || math.Abs(small.Average-large.Average) > .02 {
+		t.Errorf("beside a small item: %v; beside a best seller: %v", small, large)
+	}
+}
+
 func TestAClosedWeekdayGetsNothing(t *testing.T) {
 	s := newShop(t, 3, 70, func(rng *rand.Rand, _, day int) float64 {
 		return float64(min(day%7, 1)) * poisson(rng, 50)

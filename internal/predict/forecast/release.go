@@ -62,8 +62,12 @@ func (r release) startingShare() float64 {
 }
 
 // Public is like Mix.Adjust, but mixes only the model and smoothing, with the starting weights.
-// These are the same on all nodes, so its results may leave a node.
+// These are the same on all nodes, so its results may leave a node. It changes nothing unless m
+// forecasts totals.
 func Public(m *model.Model) func(rows []schemas.Row, outputs []float32) {
+	if m.Schema.Problem() != schemas.Totals {
+		return func([]schemas.Row, []float32) {}
+	}
 	r := releaseOf(m)
 	share := r.startingShare()
 	return func(rows []schemas.Row, outputs []float32) {

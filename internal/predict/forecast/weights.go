@@ -114,13 +114,17 @@ func (x *Mix) replay(p task.Predictor, cases []totals.Case) (e errorSums) {
 	features, outputs := make([]float32, x.model.Network.Inputs()), make([]float32, x.width)
 	for _, c := range cases {
 		row := x.recipe.Example(x.table, c)
+		_, scale := x.recipe.Level(row)
+		if !(scale > 0) {
+			continue
+		}
 		said := simple.of(row)
 		if p != nil {
 			x.model.Statistics.RowFeatures([]schemas.Row{row}, features)
 			p.Predict(features, outputs)
 			said[ofModel] = x.corrected(row, outputs[0])
 		}
-		e.add(said, row[x.model.Schema.LabelPlace()])
+		e.add(said, row[x.model.Schema.LabelPlace()], scale)
 		steps[c.Step] = true
 	}
 	// The series of one step miss together, so they count only as the root of their number.
@@ -134,10 +138,12 @@ type errorSums struct {
 	evidence float64 // the number of independent cases that they are worth
 }
 
-func (e *errorSums) add(said parts, sold float64) {
+// add counts errors in units of their series' typical error. Otherwise a best seller would choose
+// the weights of all other items.
+func (e *errorSums) add(said parts, sold, scale float64) {
 	for i, a := range said {
 		for j, b := range said {
-			e.products[i][j] += (a - sold) * (b - sold)
+			e.products[i][j] += (a - sold) * (b - sold) / (scale * scale)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package training
 import (
 	"context"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -67,8 +68,12 @@ func (w *Trainer) compare(
 	if err != nil {
 		return e, err
 	}
-	if e, err = w.runValidation(ctx, t, s, m, &r.comparer); err == nil {
-		r.comparer.next()
+	if e, err = w.runValidation(ctx, t, s, m, &r.comparer); err != nil {
+		return e, err
 	}
-	return e, err
+	r.comparer.next()
+	if m.Problem() == schemas.Totals { // the evaluation is that of the mix
+		return w.review(ctx, t, s, m, &reviewer{unit: r.unit})
+	}
+	return e, nil
 }

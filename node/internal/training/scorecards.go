@@ -73,10 +73,6 @@ func (c *scorecards) observe(
 	}
 	var pending []float32
 	scored := func(_ scorecard.Batch, _, out []float32) { pending = pending[copy(out, pending):] }
-	// The loss converts the outputs of a model with an older schema to those of the job's.
-	converted := &model.Model{Network: m.Network, Schema: scorer.Stats.Schema(),
-		Statistics: scorer.Stats}
-	scored = scorecard.FixedMix(converted, scored)
 	if sheet.offsetRemoved {
 		offset := scorer.NewOffset()
 		offset.Add(c.sample, func(b scorecard.Batch, x, out []float32) { loss.Predict(b.Rows, x, out) })

@@ -3,6 +3,7 @@ package training
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"choir.example/fedavg"
@@ -10,6 +11,7 @@ import (
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
+	"choir.example/model/task"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/storetest"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,7 +19,7 @@ import (
 
 // The shop sells about 20 a day, and the model says 60. Half of that error remains in the fixed
 // mix. The node's own weights, or its offset, would remove nearly all of it.
-func TestScorecardOfTotalsHasFixedWeights(t *testing.T) {
+func TestEvaluationsOfTotalsMixWithFixedWeights(t *testing.T) {
 	lines := &schemas.Schema{Name: "s", Unit: "line", Label: "y",
 		History: &schemas.History{By: []string{"item"}, Horizon: "3d", Step: "1d", Totals: true},
 		Columns: []schemas.Column{{Name: "item", Entity: true}, {Name: "at", Kind: schemas.Time},
@@ -40,9 +42,10 @@ func TestScorecardOfTotalsHasFixedWeights(t *testing.T) {
 	rows := []schemas.Row{make(schemas.Row, s.Values()), make(schemas.Row, s.Values())}
 	rows[0][s.LabelPlace()] = 50
 	rows[1][s.LabelPlace()] = 70
-	round.Candidates = [][]byte{b.publish(&model.Model{Name: "toy", Variant: "float32",
+	m := &model.Model{Name: "toy", Variant: "float32",
 		Network: network, Schema: s, Params: make([]float32, network.Size()),
-		Statistics: fedtest.Must(schemas.NewStatistics(s, schemas.Collect(s, rows)))})}
+		Statistics: fedtest.Must(schemas.NewStatistics(s, schemas.Collect(s, rows)))}
+	round.Candidates = [][]byte{b.publish(m)}
 	for _, personalise := range []bool{false, true} {
 		round.Job.Personalise = personalise
 		all := b.do(round).Scalars
@@ -50,6 +53,17 @@ func TestScorecardOfTotalsHasFixedWeights(t *testing.T) {
 		c := baseline.Metrics{Groups: card[0]}.WithCard(s, card, nil, card[0], 1).Scorecard
 		if math.Abs(float64(c.Model)/1e6-20) > 1 || c.OffsetRemoved {
 			t.Errorf("personalise %v: %+v", personalise, c)
+		}
+	}
+
+	// The release gate reads these evaluations: of a new model, a variant and the served release.
+	round.Candidates = slices.Repeat(round.Candidates, 3)
+	round.Reviewed = []uint32{0, 2}
+	round.AgainstServed = true
+	for i, e := range b.do(round).Evaluations {
+		rmse := float64(task.Values(fedtest.Must(task.OfModel(m)), &e)[0]) / 1e6
+		if math.Abs(rmse-20) > 1 {
+			t.Errorf("candidate %d has an RMSE of %v", i, rmse)
 		}
 	}
 }

@@ -324,10 +324,9 @@ func (w *Trainer) evaluateCandidate(
 	if slices.Contains(t.Reviewed, uint32(i)) {
 		return w.review(ctx, t, s, m, r)
 	}
-	if m.Schema.Digest() != s.Schema.Digest() {
-		// The model has an older schema, which only w.review can evaluate. That method also
-		// collects concept drift statistics. These are not needed here, so pass it a temporary
-		// reviewer.
+	if m.Schema.Digest() != s.Schema.Digest() || m.Problem() == schemas.Totals {
+		// Only w.review can convert rows to an older schema, or mix a forecast. Its concept drift
+		// statistics are not needed here, so pass it a temporary reviewer.
 		return w.review(ctx, t, s, m, &reviewer{unit: r.unit})
 	}
 	return w.evaluateModel(ctx, t, s, m)
