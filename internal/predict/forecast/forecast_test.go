@@ -194,21 +194,48 @@ func TestABestSellerDoesNotDistortASlowItem(t *testing.T) {
 	}
 }
 
-// The model is wrong by half for all items. It happens to be right for the first, which is growing.
+// The model is right for the best seller, but too high by two typical errors for all others.
 func TestABestSellerDoesNotChooseTheWeights(t *testing.T) {
-	weights := func(volume float64) Weights {
-		s := newShop(t, 40, 120, func(rng *rand.Rand, item, day int) float64 {
-			if item == 0 {
-				return math.Round(volume * math.Exp(.04*float64(day)))
-			}
-			return steady(rng, item, day)
-		})
-		mix, _ := s.serve(func(level float64) float64 { return 1.5 * level })
-		return mix.Weights()
+	s := newShop(t, 40, 120, func(rng *rand.Rand, item, day int) float64 {
+		if item == 0 {
+			return math.Round(20_000 * (.7 + .6*rng.Float64()))
+		}
+		return steady(rng, item, day)
+	})
+	floor := releaseOf(s.model).floor
+	mix, _ := s.serve(func(level float64) float64 {
+		if level > 1000 {
+			return level
+		}
+		return level + 2*floor
+	})
+	if w := mix.Weights(); w.Model > .1 {
+		t.Errorf("the weights are %v", w)
 	}
-	small, large := weights(5), weights(5000)
-	if math.Abs(small.Model-large.Model) > .02 || math.Abs(small.Average-large.Average) > .02 {
-		t.Errorf("beside a small item: %v; beside a best seller: %v", small, large)
+}
+
+func TestANewItemIsForecastLikeTheMedianOne(t *testing.T) {
+	s := newShop(t, 3, 70, func(rng *rand.Rand, item, day int) float64 {
+		if day%7 == 6 {
+			return 0
+		}
+		return poisson(rng, []float64{2, 10, 150_000}[item])
+	})
+	mix, _ := s.serve(noCorrection)
+	rows := s.recipe.NewGrid(s.table, horizon).Rows(s.table.Active(s.table.End() - 1)[0])
+	for _, row := range rows {
+		from, to := s.model.Schema.Place("item")
+		must(t, schemas.FromText(&s.model.Schema.Columns[1], "never sold", row[from:to]))
+	}
+	s.recipe.Complete(s.table, rows)
+	outputs := make([]float32, horizon)
+	mix.Adjust(rows, outputs)
+	for day, y := range outputs {
+		value := s.model.Statistics.Value(y)
+		_, high := mix.Window(rows[day], value)
+		if closed := day%7 == 6; closed && value > .1 || !closed && (value < 7 || high > 20) {
+			t.Errorf("day %d: %.1f, and at most %.1f", day, value, high)
+		}
 	}
 }
 

@@ -126,9 +126,12 @@ func (c Cover) Warning() string {
 		"than stated", steps, minHistory)
 }
 
-// scaleOf returns the typical error of a row. A series without earlier sales may be like any other.
+// scaleOf returns the typical error of a row.
 func (x *Mix) scaleOf(row schemas.Row) float64 {
 	if _, scale := x.recipe.Level(row); !math.IsNaN(scale) {
+		return scale
+	}
+	if _, scale, ok := x.typical(row); ok {
 		return scale
 	}
 	return x.unit

@@ -27,12 +27,14 @@ type Mix struct {
 	origin  int
 	weights Weights
 	daily   func() dailyMargins
+	peers   func() []totals.Smoothed
 }
 
 // New replays the totals up to the step `origin`.
 func New(m *model.Model, p task.Predictor, t *totals.Table, origin int) *Mix {
 	x := &Mix{release: releaseOf(m), table: t, origin: origin}
 	x.daily = sync.OnceValue(x.replayDays)
+	x.peers = sync.OnceValue(x.smoothPeers)
 	x.weights = x.replayWeights(p)
 	return x
 }
@@ -47,8 +49,7 @@ func (x *Mix) Fixed() *Mix {
 // Weights returns the share of each forecast.
 func (x *Mix) Weights() Weights { return x.weights }
 
-// Adjust turns the model's outputs for rows with features into those of the mix. A series without
-// earlier sales keeps the model's value.
+// Adjust turns the model's outputs for rows with features into those of the mix.
 func (x *Mix) Adjust(rows []schemas.Row, outputs []float32) {
 	simple := simpleForecasts{Mix: x, skipsLastYear: x.weights.LastYear == 0}
 	for i, row := range rows {
@@ -58,6 +59,8 @@ func (x *Mix) Adjust(rows []schemas.Row, outputs []float32) {
 			parts := simple.of(row)
 			parts[ofModel] = x.corrected(row, out[0])
 			value = x.weights.apply(parts)
+		} else if typical, _, ok := x.typical(row); ok {
+			value = typical
 		}
 		out[0] = x.output(value)
 		if len(out) == 3 { // the release has quantiles
