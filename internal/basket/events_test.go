@@ -18,7 +18,7 @@ const (
 	purchased
 )
 
-// eventSchema returns the schema of an event log with the items of catalogue.
+// eventSchema returns the schema of an event log with the items of purchaseSchema.
 func eventSchema(t testing.TB, items int) *schemas.Schema {
 	s := &schemas.Schema{Name: "events", Unit: "event", Label: "item", Baskets: true,
 		Columns: []schemas.Column{
@@ -27,7 +27,7 @@ func eventSchema(t testing.TB, items int) *schemas.Schema {
 			{Name: "customer", Owner: true},
 			{Name: "kind", Event: true, Categories: []string{"view", "cart", "remove", "buy"},
 				Purchase: []string{"buy"}},
-			*catalogue(t, items).LabelColumn(),
+			*purchaseSchema(t, items).LabelColumn(),
 			{Name: "term", Search: true},
 			{Name: "history", Kind: schemas.Sequence, Length: 1, Max: float64(items), Of: "item",
 				By: "session"},

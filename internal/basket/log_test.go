@@ -13,8 +13,8 @@ import (
 
 var allowAll = Options{Local: true, Repeats: true}
 
-// catalogue returns the schema of a log whose items are named i1, i2 and so on.
-func catalogue(t testing.TB, items int) *schemas.Schema {
+// purchaseSchema returns the schema of a log whose items are named i1, i2 and so on.
+func purchaseSchema(t testing.TB, items int) *schemas.Schema {
 	var names []string
 	for i := range items {
 		names = append(names, fmt.Sprint("i", i+1))
@@ -99,7 +99,7 @@ func TestBasketsAndCancellations(t *testing.T) {
 			{day: 2, item: 1, units: -1, void: 1}}, "[[1] [2]]"},
 	} {
 		var got [][]int32
-		for _, b := range logOf(catalogue(t, 2), c.sales).baskets {
+		for _, b := range logOf(purchaseSchema(t, 2), c.sales).baskets {
 			got = append(got, slices.Collect(b.items))
 		}
 		if fmt.Sprint(got) != c.want {
@@ -109,7 +109,7 @@ func TestBasketsAndCancellations(t *testing.T) {
 }
 
 func TestShufflingChangesNothing(t *testing.T) {
-	release, table, sales := catalogue(t, 350), catalogue(t, 400), shop(1, 100, true)
+	release, table, sales := purchaseSchema(t, 350), purchaseSchema(t, 400), shop(1, 100, true)
 	results := func() (Model, []Outcome) {
 		l := NewLog(release)
 		for _, one := range sales {
@@ -127,7 +127,7 @@ func TestShufflingChangesNothing(t *testing.T) {
 }
 
 func TestEditsMatchAFreshLog(t *testing.T) {
-	s, sales := catalogue(t, 400), shop(1, 30, true)
+	s, sales := purchaseSchema(t, 400), shop(1, 30, true)
 	m, query := Fit(logOf(s, sales)), Query{Customer: 1003, K: 5}
 	edited := NewRecommender(m, NewLog(s), allowAll)
 	for _, one := range sales {
@@ -145,7 +145,7 @@ func TestEditsMatchAFreshLog(t *testing.T) {
 }
 
 func TestOneDistantDateDoesNotDominate(t *testing.T) {
-	s := catalogue(t, 2)
+	s := purchaseSchema(t, 2)
 	l := logOf(s, []sale{{customer: 1, item: 2}, {customer: 2, item: 2}, {customer: 3, day: 9000, item: 1}})
 	got, _ := NewRecommender(Fit(l), l, allowAll).Recommend(Query{Customer: math.NaN(), K: 1})
 	if got[0] != 2 {

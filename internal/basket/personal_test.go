@@ -9,7 +9,7 @@ import (
 
 // phones returns one log for each customer. They all call their customer by the same id.
 func phones(t *testing.T, sales []sale) (logs []*Log) {
-	s := catalogue(t, 400)
+	s := purchaseSchema(t, 400)
 	for i, one := range sales {
 		if i == 0 || one.customer != sales[i-1].customer {
 			logs = append(logs, NewLog(s))
@@ -44,7 +44,7 @@ func TestOnePersonsPurchasesAreNotPopularity(t *testing.T) {
 }
 
 func TestDeviceWithTwoIDsCountsAsOneCustomer(t *testing.T) {
-	l := logOf(catalogue(t, 3), []sale{{customer: 1, item: 1}, {customer: 1, item: 2},
+	l := logOf(purchaseSchema(t, 3), []sale{{customer: 1, item: 1}, {customer: 1, item: 2},
 		{customer: 2, item: 1}, {customer: 2, item: 2}})
 	m := Fit(l, l)
 	onDevice := make([]int32, CountsLen(m.ids()))

@@ -8,7 +8,7 @@ import (
 
 // Each receipt has one of ten menus of four items, scanned seconds apart. Numbers are reused.
 func TestReceiptsCountAsCustomersAndAreCompleted(t *testing.T) {
-	s := catalogue(t, 40)
+	s := purchaseSchema(t, 40)
 	s.Columns[6].By = "order"
 	if err := s.Validate(); err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func TestReceiptsCountAsCustomersAndAreCompleted(t *testing.T) {
 }
 
 func TestOwnerThatIsAlsoTheGroupFormsBaskets(t *testing.T) {
-	s := catalogue(t, 3)
+	s := purchaseSchema(t, 3)
 	s.Columns[0].Group, s.Columns[5].Group = true, false
 	l := logOf(s, []sale{{item: 1}, {day: 1e-4, item: 2}, {day: 5, item: 3},
 		{day: 5, item: 1, void: 1}})

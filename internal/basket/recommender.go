@@ -1,6 +1,10 @@
 package basket
 
-import "slices"
+import (
+	"slices"
+
+	"choir.example/internal/basket/catalogue"
+)
 
 // Options holds the settings of a Recommender that do not depend on data.
 type Options struct {
@@ -19,6 +23,7 @@ type Recommender struct {
 	// Pause, if not nil, is called before each basket that is evaluated.
 	Pause func()
 
+	catalogue *catalogue.Index
 	choice
 	signals signals
 	// For an event log, `events` extends `signals`, and `fitted` replaces `choice`.
@@ -42,6 +47,10 @@ func NewRecommender(m Model, l *Log, o Options) *Recommender {
 	return r
 }
 
+// SetCatalogue sets the node's catalogue, which may be nil. The recommender sees later changes to
+// it, so one lock must guard both.
+func (r *Recommender) SetCatalogue(x *catalogue.Index) { r.catalogue = x }
+
 // Weights returns the weights with which the next basket is predicted.
 func (r *Recommender) Weights() Weights { return r.weights.allowing(r.Local) }
 
@@ -63,6 +72,10 @@ type Query struct {
 	SharedOnly bool    // predict as if Options.Local were false
 	Exclude    []int32 // items to omit
 	Candidates []int32 // if not nil, omit all other items
+	// Filter, if not nil, omits the items that fail it. It must be of the recommender's catalogue.
+	Filter *catalogue.Filter
+	// Baseline requests the list of the baseline that reports compare the recommender with.
+	Baseline bool
 
 	// The rest applies to event logs. There, With lists further views, oldest first.
 	Session  float64   // the first value of the session's hash; NaN or 0 if there is none

@@ -14,7 +14,7 @@ func mean(outcomes []Outcome, sum int) float64 {
 }
 
 func TestOneModelServesShopsWithAndWithoutRepeats(t *testing.T) {
-	s := catalogue(t, 400)
+	s := purchaseSchema(t, 400)
 	grocer, bookshop := logOf(s, shop(1, 150, true)), logOf(s, shop(2, 150, false))
 	m := Fit(grocer, bookshop)
 	for name, l := range map[string]*Log{"grocer": grocer, "bookshop": bookshop} {
@@ -30,7 +30,7 @@ func TestOneModelServesShopsWithAndWithoutRepeats(t *testing.T) {
 // the held-out baskets show that there are none now.
 func TestTuneFollowsHeldOutBaskets(t *testing.T) {
 	early := slices.DeleteFunc(shop(1, 150, true), func(s sale) bool { return s.day > 40 })
-	l := logOf(catalogue(t, 400), append(early, shop(1, 150, false)...))
+	l := logOf(purchaseSchema(t, 400), append(early, shop(1, 150, false)...))
 	r := NewRecommender(Fit(l), l, allowAll)
 	r.Tune()
 	if w := r.Weights(); !l.hasRepeats() || w.Own > .1 || w.BuyAgain > 0 {
@@ -39,7 +39,7 @@ func TestTuneFollowsHeldOutBaskets(t *testing.T) {
 }
 
 func TestFederationHelpsASmallShop(t *testing.T) {
-	s := catalogue(t, 400)
+	s := purchaseSchema(t, 400)
 	small := logOf(s, shop(1, 25, false))
 	alone := NewRecommender(Fit(small), small, allowAll).Validate()
 	federated := NewRecommender(Fit(small, logOf(s, shop(2, 300, false))), small, allowAll).Validate()
@@ -50,7 +50,7 @@ func TestFederationHelpsASmallShop(t *testing.T) {
 
 // The evaluation of a basket must equal that of a request made just before it.
 func TestEvaluationEqualsEarlierPrediction(t *testing.T) {
-	s, sales := catalogue(t, 400), shop(1, 100, true)
+	s, sales := purchaseSchema(t, 400), shop(1, 100, true)
 	before, after := logOf(s, sales), logOf(s, sales)
 	served := NewRecommender(Fit(before), before, allowAll)
 	served.Tune()
@@ -78,7 +78,7 @@ func TestEvaluationEqualsEarlierPrediction(t *testing.T) {
 }
 
 func TestHeldOutBasketsAreNotCounted(t *testing.T) {
-	s, sales := catalogue(t, 400), shop(1, 100, true)
+	s, sales := purchaseSchema(t, 400), shop(1, 100, true)
 	l := logOf(s, sales)
 	cutoff, changed := l.holdout().time, 0
 	for i, one := range sales {
@@ -92,7 +92,7 @@ func TestHeldOutBasketsAreNotCounted(t *testing.T) {
 }
 
 func TestItemsQueryMatchesTheModelAlone(t *testing.T) {
-	l := logOf(catalogue(t, 400), shop(1, 200, false))
+	l := logOf(purchaseSchema(t, 400), shop(1, 200, false))
 	m, scores := Fit(l), make([]float32, 401)
 	m.Related(scores, []int32{41, 42})
 	got, shares := NewRecommender(m, l, Options{}).Recommend(Query{With: []int32{42, 41, 42}, K: 10})
@@ -109,7 +109,7 @@ func TestOneBusyDayIsNotAllHeldOut(t *testing.T) {
 	for customer := range 1000 {
 		sales = append(sales, sale{customer: float64(1 + customer), day: 1, item: 2})
 	}
-	l := logOf(catalogue(t, 2), sales)
+	l := logOf(purchaseSchema(t, 2), sales)
 	m := Fit(l)
 	held := len(NewRecommender(m, l, allowAll).Validate())
 	if held < 70 || held > 130 || int(m.customers[2])+held != 1000 {
@@ -118,7 +118,7 @@ func TestOneBusyDayIsNotAllHeldOut(t *testing.T) {
 }
 
 func TestPopularityBaselineIsTheStrongerOne(t *testing.T) {
-	s, rng := catalogue(t, 400), rand.New(rand.NewPCG(1, 0))
+	s, rng := purchaseSchema(t, 400), rand.New(rand.NewPCG(1, 0))
 	// A fifth of the sales go to ten best sellers, of which the first is given.
 	steady := func(baskets, days, first int) *Log {
 		var sales []sale

@@ -45,7 +45,7 @@ func TestWeightsSolveTheRidgeRegression(t *testing.T) {
 			}
 		}
 	}
-	s := catalogue(t, items)
+	s := purchaseSchema(t, items)
 	half := slices.IndexFunc(sales, func(s sale) bool { return s.customer == 80 })
 	m := Fit(logOf(s, sales[:half]), logOf(s, sales[half:]))
 	for a := int32(1); a <= items; a++ {
@@ -134,7 +134,7 @@ func TestSumOfFullSketchesDecodes(t *testing.T) {
 func TestRareItemsGetNeighboursAcrossNodes(t *testing.T) {
 	tier.Long.Require(t)
 	const rare = maxFrequent + 1
-	s := catalogue(t, rare+3)
+	s := purchaseSchema(t, rare+3)
 	var logs []*Log
 	for node := range MinCustomers {
 		sales := []sale{{customer: 1, item: rare}, {customer: 1, item: rare + 1},

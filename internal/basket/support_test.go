@@ -13,9 +13,9 @@ func offers(r *Recommender, q Query, name string) bool {
 }
 
 func TestUnlistedItemNeedsThreeCustomers(t *testing.T) {
-	l := logOf(catalogue(t, 400), shop(1, 50, true))
+	l := logOf(purchaseSchema(t, 400), shop(1, 50, true))
 	r := tuned(Fit(l), l)
-	grown := catalogue(t, 401)
+	grown := purchaseSchema(t, 401)
 	name := nameIn(grown.LabelColumn(), 401)
 	for i, customer := range []float64{1, 1, 1, 2, 3} {
 		l.Add(grown, sale{customer: customer, day: float64(200 + i), item: 401}.row(), Train)

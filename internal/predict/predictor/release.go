@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/basket/catalogue"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/unavailable"
 	"choir.example/internal/usererr"
@@ -82,6 +83,10 @@ type Request struct {
 	Exclude, Candidates any
 	// Unavailable lists more items to omit, without warnings. Only a recommender may have it.
 	Unavailable *unavailable.List
+	// Filter, if not nil, omits the items that fail it. Baseline requests the baseline's list. Both
+	// need a Ranker.
+	Filter   *catalogue.Filter
+	Baseline bool
 	// Adjust, if not nil, modifies the model's raw outputs before they are converted to a
 	// prediction. It does not affect the Reasons output, which explains the prediction.
 	Adjust func(outputs []float32)

@@ -39,8 +39,8 @@ func NewSelection(
 		k = max(len(s.names), 1) // a tensor cannot have width 0
 	}
 	s.Query = basket.Query{K: k, OnlyNew: q.OnlyNew, Purchase: q.Target == TargetPurchase,
-		Candidates: filter.Candidates,
-		Exclude:    slices.Clip(append(soldOut.IDs(q.Unavailable, c), filter.Exclude...))}
+		Candidates: filter.Candidates, Filter: q.Filter, Baseline: q.Baseline,
+		Exclude: slices.Clip(append(soldOut.IDs(q.Unavailable, c), filter.Exclude...))}
 	s.items = task.Tensor{Name: "items", Width: k, Texts: make([]string, rows*k)}
 	s.scores = task.Tensor{Name: "scores", Width: k, Numbers: make([]float64, rows*k)}
 	return s, nil
