@@ -16,7 +16,6 @@ import (
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/internal/rpc/inprocess"
 	"choir.example/model/data"
 	"choir.example/node/internal/inference"
@@ -113,10 +112,10 @@ func (d *dataRoutes) serve(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/data/restore", jsonHandler(d.handleRestore))
 	mux.HandleFunc("POST /v1/data/complete", jsonHandler(d.handleComplete))
 	mux.HandleFunc("POST /v1/data/confirm", jsonHandler(d.handleConfirmUnits))
-	mux.HandleFunc("POST /v1/data/unavailable", jsonHandler(d.handleUnavailable))
 	mux.HandleFunc("POST /v1/data/drop", jsonHandler(d.handleDropTable))
 	mux.HandleFunc("GET /v1/data/tables",
 		jsonHandler(func(*http.Request) (any, error) { return d.tables.List(), nil }))
+	d.serveCatalogue(mux)
 	d.serveBudget(mux)
 }
 
@@ -147,19 +146,6 @@ func (d *dataRoutes) handleGetDeclaredSchema(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return table.DeclaredSchema(), nil
-}
-
-func (d *dataRoutes) handleUnavailable(r *http.Request) (any, error) {
-	table, err := d.tables.Find(tableOf(r))
-	if err != nil {
-		return nil, err
-	}
-	var change unavailable.Change
-	body := http.MaxBytesReader(nil, r.Body, inference.MaxBody)
-	if err := json.NewDecoder(body).Decode(&change); err != nil {
-		return nil, fmt.Errorf("read the items: %w", err)
-	}
-	return table.ChangeUnavailable(r.Context(), change)
 }
 
 func readSchema(r io.Reader) (*schemas.Schema, error) {

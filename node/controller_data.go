@@ -15,7 +15,6 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/internal/usererr"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -102,15 +101,6 @@ func (c *Controller) Complete(ctx context.Context, until time.Time) (matured int
 func (c *Controller) ConfirmUnits(ctx context.Context) (columns []string, err error) {
 	err = c.call(ctx, http.MethodPost, c.path("confirm"), nil, &columns)
 	return columns, err
-}
-
-// ChangeUnavailable edits the table's list of unavailable items. See Store.ChangeUnavailable.
-func (c *Controller) ChangeUnavailable(
-	ctx context.Context, change unavailable.Change,
-) (*unavailable.List, error) {
-	b, _ := json.Marshal(change) // cannot fail for strings
-	list := new(unavailable.List)
-	return list, c.call(ctx, http.MethodPost, c.path("unavailable"), bytes.NewReader(b), list)
 }
 
 // Import imports a file. See Store.Import. It does not call the source's Progress.

@@ -27,6 +27,12 @@ func (n *Node) AddRows(table, rows, key string) (string, error) {
 	return n.post("table", table, "rows", rows, http.Header{"Idempotency-Key": {key}})
 }
 
+// AddProducts atomically adds or updates products in a table's catalogue. They are either JSON
+// objects, one per line, or CSV with a header. The result has the counts, such as {"added": 2, …}.
+func (n *Node) AddProducts(table, products string) (string, error) {
+	return n.post("table", table, "catalogue", products, http.Header{})
+}
+
 // Predict returns the prediction for one row, given as a JSON object that maps column names to
 // values. The result has the same format as that of Infer.
 func (n *Node) Predict(model, row string) (string, error) {

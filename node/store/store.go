@@ -13,6 +13,7 @@
 // it:
 //
 //	top     ingest     imports and feedback
+//	        products   the catalogue
 //	        retention  erasure and expiry
 //	        recovery   repair and backups
 //	middle  table      invariants of every write, derived data, reading rows
@@ -23,6 +24,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/ingest"
+	"choir.example/node/store/internal/products"
 	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
 )
@@ -33,6 +35,8 @@ import (
 type Store struct {
 	table    *table.Table
 	importer *ingest.Importer
+
+	catalogue *Catalogue
 	// tables is the collection of tables that this store belongs to. It is nil if the store was
 	// opened on its own with Open.
 	tables *Tables
@@ -58,7 +62,7 @@ func open(dir string, cfg engine.Config, policy *table.Policy, tables *Tables) (
 		return nil, err
 	}
 	t := table.New(db, policy)
-	return &Store{t, ingest.New(t, tables.servedSchemas), tables}, nil
+	return &Store{t, ingest.New(t, tables.servedSchemas), products.New(t), tables}, nil
 }
 
 // Close moves the changes in the write-ahead journal into the database file, unless a write is in

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -133,6 +132,11 @@ type Request struct {
 	Candidates []string `json:"candidates"`
 	OnlyNew    bool     `json:"only_new,omitempty"`
 	Target     string   `json:"target,omitempty"`
+	// Only and Not hold conditions of the form attribute=value. They, Titles and Baseline need a node.
+	Only []string `json:"only,omitempty"`
+	Not []string `json:"not,omitempty"`
+	Titles bool `json:"titles,omitempty"`
+	Baseline bool `json:"baseline,omitempty"`
 	// Identifiers is empty if the batch must not be logged.
 	Identifiers Identifiers `json:"identifiers,omitempty"`
 	// Last makes the node finish writing its log, and set Predictions.Log.
@@ -161,8 +165,8 @@ type Scorer struct {
 	Pause func()
 	// Ranker returns predictor.Request.Ranker for a chunk of rows. It may be nil.
 	Ranker func(rows []schemas.Row) predictor.Ranker
-	// Unavailable lists the items that a recommender must omit. It may be nil.
-	Unavailable *unavailable.List
+	// Unavailable is predictor.Request.Unavailable.
+	Unavailable []int32
 	// Generate is predictor.Request.Generate. It may be nil.
 	Generate func(x []float32) (text string, cut bool, err error)
 }
@@ -183,7 +187,7 @@ func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predict
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
 	one := predictor.Request{Items: q.Items, Reasons: q.Reasons, OnlyNew: q.OnlyNew,
 		Exclude: predictor.EncodeItems(q.Exclude), Candidates: predictor.EncodeItems(q.Candidates),
-		Unavailable: s.Unavailable, Generate: s.Generate}
+		Unavailable: s.Unavailable, Baseline: q.Baseline, Generate: s.Generate}
 	if q.Target != "" {
 		one.Target = q.Target
 	}

@@ -10,7 +10,6 @@ import (
 	"choir.example/internal/basket"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/node/store"
@@ -25,8 +24,6 @@ type purchases struct {
 	// These are offsets in a row of the release's schema. The request's items are row[from:to].
 	at       schemas.EventLayout
 	from, to int
-	// unavailable has one cache for the release's catalogue, and one for the log's.
-	unavailable struct{ shared, local unavailable.Cache }
 
 	table   *store.Store // may be nil
 	limit   int          // the row limit that applied when it was loaded

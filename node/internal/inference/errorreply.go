@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/growth"
+	"choir.example/internal/data/productfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/reasons"
@@ -38,6 +39,8 @@ var namedErrors = []struct {
 	err  error
 }{
 	{"DISK_FULL", store.ErrDiskFull},
+	{"CATALOGUE_COLUMNS", productfile.ErrColumns},
+	{"REPEATED_ID", store.ErrRepeatedID},
 	{"DOUBT", validate.ErrRejected},
 	{"TOTALS", validate.ErrTotals},
 	{"DECIMAL_COMMA", validate.ErrDecimalComma},

@@ -202,7 +202,7 @@ func (s *Server) recordOutcomes(
 	hidden func(schemas.Row) bool,
 ) {
 	current := s.models()[p.model.Name]
-	if current == nil || current.outline != p.model {
+	if current == nil || current.outline != p.model || p.baseline {
 		return
 	}
 	var labelledRows []schemas.Row

@@ -215,7 +215,7 @@ func (g *grpcServer) ModelInfer(
 	}
 	defer answer.done()
 	took := time.Since(start)
-	g.stats.recordLatency(answer.release, took-answer.personalTime)
+	g.recordLatency(answer, took)
 	g.deps.Metrics.predicted(answer.release.model.Name, answer.rows, took)
 	return answer.message(len(r.RawInputContents) > 0), nil
 }

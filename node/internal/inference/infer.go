@@ -31,6 +31,8 @@ type inferRequest struct {
 	//   - binary_data_output: whether to send the outputs as binary data
 	//   - k: the number of items to recommend
 	//   - exclude, candidates, only_new: which items may be recommended
+	//   - only, not, titles: filters on the catalogue's attributes, and the output of its titles
+	//   - baseline: whether to return the baseline's list
 	//   - target, rerank: what an event recommender predicts, and the search results that it orders
 	//   - log: false keeps the request out of the prediction log
 	//   - answer: "shared" selects the federated model instead of the personal model
@@ -56,6 +58,7 @@ type inferReply struct {
 	prediction [16]byte
 	warnings   string // warnings about the request, for the client; may be empty
 	personal   bool   // whether the personal model was used
+	baseline bool // whether the baseline replaced the model
 	// personalTime is the time spent applying the personal model. It is subtracted from the latency
 	// that the node reports to the coordinators.
 	personalTime time.Duration
@@ -162,8 +165,15 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 		respond(w, http.StatusOK, body)
 	}
 	took := time.Since(start)
-	s.stats.recordLatency(m, took-answer.personalTime)
+	s.recordLatency(answer, took)
 	s.deps.Metrics.predicted(m.model.Name, answer.rows, took)
+}
+
+// recordLatency adds the time that the federated model took to its release's statistics.
+func (s *Server) recordLatency(answer *inferReply, took time.Duration) {
+	if !answer.baseline {
+		s.stats.recordLatency(answer.release, took-answer.personalTime)
+	}
 }
 
 // predict computes a prediction for each row of a request, and caches the inputs for later
@@ -183,7 +193,13 @@ func (s *Server) predict(
 		return nil, newRequestError(failedInputs, err)
 	}
 	answer, p := &inferReply{release: m, id: req.ID}, prediction{model: m.outline, at: s.deps.Now()}
-	chosen, err := req.selectOutputs(m.outputSpecs)
+	options, err := req.catalogueOptions()
+	if err != nil {
+		return nil, newRequestError(failedOutputs, err)
+	}
+	answer.baseline = options.baseline
+	p.baseline = options.baseline
+	chosen, err := req.selectOutputs(m.outputSpecs, options.titles)
 	if err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}
@@ -243,10 +259,11 @@ func (s *Server) predict(
 	if q.Adjust, err = s.personalAdjuster(answer, req, space.read, mix, caller); err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}
-	if q.Unavailable, err = s.unavailableItems(m); err != nil {
+	q.Ranker = m.ranker(ctx, rows, space.lists, !answer.personal, options)
+	q.Baseline = options.baseline
+	if q.Unavailable, err = options.prepare(m, q.Ranker != nil); err != nil {
 		return nil, err
 	}
-	q.Ranker = m.ranker(ctx, rows, space.lists, !answer.personal)
 	var logged *recording
 	if parameter(req.Parameters, logParameter) != false {
 		logged = s.startRecording(m, &p, nil)

@@ -84,11 +84,15 @@ func (d *Deps) tableByName(name string) (*store.Store, error) {
 // rejected because they could decompress to more than MaxBody.
 var compressedMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 
+func isCompressed(body []byte) bool {
+	return slices.ContainsFunc(compressedMagics,
+		func(p string) bool { return bytes.HasPrefix(body, []byte(p)) })
+}
+
 // sourceOf returns the import options for a batch of rows that was sent over HTTP. It reads them
 // from the URL's query parameters, which correspond to the flags of choir data import.
 func sourceOf(query string, body []byte) (src store.Source, err error) {
-	if slices.ContainsFunc(compressedMagics,
-		func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
+	if isCompressed(body) {
 		return src, errors.New("body: expected JSON lines or CSV; set Content-Encoding for gzip, and " +
 			"import other formats with choir data import")
 	}

@@ -95,7 +95,7 @@ func (r memoryLimiter) checkBody(body []byte, req *http.Request) error {
 	if n, err := strconv.Atoi(req.Header.Get(binaryHeader)); err == nil && n >= 0 && n < len(body) {
 		text = body[:n]
 	}
-	if !strings.HasSuffix(req.URL.Path, "/rows") {
+	if !strings.HasSuffix(req.URL.Path, "/rows") && !strings.HasSuffix(req.URL.Path, "/catalogue") {
 		need += valueBytes * int64(bytes.Count(text, []byte(",")))
 	}
 	if need <= r.maxPerRequest {

@@ -37,8 +37,13 @@ type outputChoice struct {
 
 // selectOutputs returns the outputs that a request selects. It returns an error for unknown
 // outputs.
-func (r *inferRequest) selectOutputs(known []task.Tensor) (all []outputChoice, err error) {
+func (r *inferRequest) selectOutputs(
+	known []task.Tensor, titles bool,
+) (all []outputChoice, err error) {
 	packed, _ := parameter(r.Parameters, "binary_data_output").(bool)
+	if titles {
+		known = append(slices.Clip(known), task.Tensor{Name: titlesOutput})
+	}
 	if len(r.Outputs) == 0 {
 		for _, t := range known {
 			all = append(all, outputChoice{t.Name, packed})
@@ -51,7 +56,7 @@ func (r *inferRequest) selectOutputs(known []task.Tensor) (all []outputChoice, e
 			return nil, fmt.Errorf("unknown output %.100q; the model's outputs are %s",
 				o.Name, listOutputNames(known))
 		}
-		if slices.ContainsFunc(all, func(c outputChoice) bool { return c.name == o.Name }) {
+		if isChosen(all, o.Name) {
 			return nil, fmt.Errorf("output %s is requested twice", o.Name)
 		}
 		for _, name := range []string{"classification", "shared_memory_region"} {
@@ -65,7 +70,14 @@ func (r *inferRequest) selectOutputs(known []task.Tensor) (all []outputChoice, e
 		}
 		all = append(all, c)
 	}
+	if titles && !isChosen(all, titlesOutput) {
+		all = append(all, outputChoice{titlesOutput, packed})
+	}
 	return all, nil
+}
+
+func isChosen(chosen []outputChoice, name string) bool {
+	return slices.ContainsFunc(chosen, func(c outputChoice) bool { return c.name == name })
 }
 
 // listOutputNames returns the valid output names as text for an error message.
@@ -83,8 +95,7 @@ func (m *release) outputs(
 	q predictor.Request, chosen []outputChoice, mix *servedMix, warnings *predictor.Warnings,
 	space *scratch,
 ) ([]output, error) {
-	q.Reasons = slices.ContainsFunc(chosen,
-		func(c outputChoice) bool { return c.name == predictor.Reasons })
+	q.Reasons = isChosen(chosen, predictor.Reasons)
 	answer, err := m.predictor.Predict(q, warnings, &space.logits)
 	if errors.Is(err, predictor.ErrRequest) {
 		return nil, newRequestError(failedOutputs, err)
@@ -92,6 +103,11 @@ func (m *release) outputs(
 		return nil, err
 	}
 	answer = m.replies.add(mix.addWindow(answer, space.read))
+	if isChosen(chosen, titlesOutput) {
+		if answer, err = m.catalogue.addTitles(answer, warnings); err != nil {
+			return nil, err
+		}
+	}
 	m.countAlerts(answer)
 	out := make([]output, 0, len(chosen))
 	for _, c := range chosen {

@@ -14,7 +14,8 @@ const onlyNewParameter, logParameter = "only_new", "log"
 
 // choirParameters lists the request parameters that have an effect.
 var choirParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
-	onlyNewParameter, predictor.Target, predictor.Rerank, logParameter}
+	onlyNewParameter, predictor.Target, predictor.Rerank, logParameter, onlyParameter,
+	notParameter, titlesOutput, baselineAnswer}
 
 // knownParameters adds those that other clients, such as MLServer's, send with every request.
 var knownParameters = slices.Concat(choirParameters,
@@ -25,16 +26,40 @@ func (r *inferRequest) question() (predictor.Request, error) {
 	if err := r.checkParameters(); err != nil {
 		return predictor.Request{}, err
 	}
-	value := parameter(r.Parameters, onlyNewParameter)
-	onlyNew, ok := value.(bool)
-	if !ok && value != nil {
-		return predictor.Request{}, fmt.Errorf("parameter %s: expected a boolean", onlyNewParameter)
+	onlyNew, err := r.flag(onlyNewParameter)
+	if err != nil {
+		return predictor.Request{}, err
 	}
 	return predictor.Request{Items: parameter(r.Parameters, "k"), OnlyNew: onlyNew,
 		Exclude:    parameter(r.Parameters, predictor.Exclude),
 		Candidates: parameter(r.Parameters, predictor.Candidates),
 		Target:     parameter(r.Parameters, predictor.Target),
 		Rerank:     parameter(r.Parameters, predictor.Rerank)}, nil
+}
+
+// catalogueOptions parses the parameters that a predictor.Request does not hold.
+func (r *inferRequest) catalogueOptions() (o catalogueOptions, err error) {
+	if o.titles, err = r.flag(titlesOutput); err != nil {
+		return o, err
+	}
+	o.titles = o.titles || slices.ContainsFunc(r.Outputs,
+		func(out requestedOutput) bool { return out.Name == titlesOutput })
+	if o.baseline, err = r.flag(baselineAnswer); err != nil {
+		return o, err
+	}
+	o.conditions, err = parseConditions(parameter(r.Parameters, onlyParameter),
+		parameter(r.Parameters, notParameter))
+	return o, err
+}
+
+// flag returns a boolean parameter, which is false by default.
+func (r *inferRequest) flag(name string) (bool, error) {
+	value := parameter(r.Parameters, name)
+	set, ok := value.(bool)
+	if !ok && value != nil {
+		return false, fmt.Errorf("parameter %s: expected a boolean", name)
+	}
+	return set, nil
 }
 
 // checkParameters rejects parameters that were meant for choir, but would have no effect.

@@ -17,6 +17,7 @@ const (
 	answerParameter = "answer"
 	sharedAnswer    = "shared"
 	personalAnswer  = "personal"
+	baselineAnswer = "baseline" // also the parameter that requests the baseline's list
 )
 
 // personalAdjuster returns a function that converts the federated model's outputs into those of the
@@ -62,7 +63,10 @@ func (s *Server) adjusterOf(m *release, mix *servedMix) func([]schemas.Row, []fl
 }
 
 func (a *inferReply) source() string {
-	if a.personal {
+	switch {
+	case a.baseline:
+		return baselineAnswer
+	case a.personal:
 		return personalAnswer
 	}
 	return sharedAnswer
@@ -72,6 +76,6 @@ func (a *inferReply) source() string {
 // models. The "reasons" output always explains the federated model, even if the personal model made
 // the prediction.
 func (a *inferReply) hasOtherReasons() bool {
-	return a.personal &&
+	return (a.personal || a.baseline) &&
 		slices.ContainsFunc(a.outputs, func(o output) bool { return o.Name == predictor.Reasons })
 }

@@ -39,6 +39,8 @@ type prediction struct {
 	undated []bool
 	// zoneless is true if the request gave the time of at least one row without a time zone.
 	zoneless bool
+	// baseline is true if the baseline answered. Feedback then says nothing about the model.
+	baseline bool
 
 	// `extended` is the release's schema plus the columns and values that only the node's table
 	// has. It is nil if no such schema was needed. extendedRows holds the inputs as parsed with

@@ -50,6 +50,8 @@ func (s *Server) routes() []route {
 		{"POST", "/v2/models/{name}/forecast", s.withModel(s.forecast)},
 		{"POST", "/v2/models/{name}/skew", s.withModel(s.checkSkew)},
 		{"POST", "/v2/tables/{table}/rows", s.handleRows},
+		{"GET", "/v2/tables/{table}/catalogue", s.describeCatalogue},
+		{"POST", "/v2/tables/{table}/catalogue", s.handleProducts},
 		{"GET", "/v2/tables/{table}/unavailable", s.handleUnavailable},
 		{"POST", "/v2/tables/{table}/unavailable", s.handleUnavailable},
 		{"GET", "/v1/models", s.chatModels},

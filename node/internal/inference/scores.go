@@ -178,10 +178,16 @@ func (s *Server) scoreBatch(
 		}
 		cut += n
 	}
-	scorer.Ranker = func(rows []schemas.Row) predictor.Ranker {
-		return m.ranker(ctx, rows, nil, id == m.digest)
+	options := catalogueOptions{titles: q.Titles, baseline: q.Baseline}
+	options.conditions, err = parseConditions(predictor.EncodeItems(q.Only),
+		predictor.EncodeItems(q.Not))
+	if err != nil {
+		return a, newRequestError(failedOutputs, err)
 	}
-	if scorer.Unavailable, err = s.unavailableItems(m); err != nil {
+	scorer.Ranker = func(rows []schemas.Row) predictor.Ranker {
+		return m.ranker(ctx, rows, nil, id == m.digest, options)
+	}
+	if scorer.Unavailable, err = options.prepare(m, m.histories.ranks()); err != nil {
 		return a, err
 	}
 	a, err = scorer.Score(q, rows, owned)
@@ -207,6 +213,13 @@ func (s *Server) scoreBatch(
 		a.Strangers += n
 	}
 	a.Outputs = m.replies.add(mix.addWindow(a.Outputs, rows))
+	if options.titles {
+		var notes predictor.Warnings
+		if a.Outputs, err = m.catalogue.addTitles(a.Outputs, &notes); err != nil {
+			return a, err
+		}
+		a.Notes = append(a.Notes, notes.Lines()...)
+	}
 	s.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(rows) - len(a.Refused)))
 	return a, nil
 }

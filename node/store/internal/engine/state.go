@@ -97,6 +97,16 @@ func (st *State) ValueID(name string) uint64 {
 	return 0
 }
 
+// ValuesID is like ValueID, for all values whose name starts with prefix.
+func (st *State) ValuesID(prefix string) (id uint64) {
+	const prime = 1099511628211
+	i, _ := slices.BinarySearchFunc(st.values, prefix, compareName)
+	for ; i < len(st.values) && strings.HasPrefix(st.values[i].name, prefix); i++ {
+		id = (id + st.values[i].id) * prime
+	}
+	return id
+}
+
 // FindImport returns the oldest import for which match returns true, or nil if there is none.
 func (st *State) FindImport(match func(*ImportRecord) bool) *ImportRecord {
 	if i := slices.IndexFunc(st.Imports, match); i >= 0 {

@@ -289,7 +289,7 @@ func (re *streamReader) take(kind byte, body []byte) error {
 			case httpTokenValue:
 				re.httpToken = string(value)
 			default:
-				return re.tx.PutValue(name, value)
+				return re.tx.RestoreValue(name, value)
 			}
 			return nil
 		}

@@ -24,7 +24,6 @@ type Table struct {
 	rowCounts   rowCounts
 	straddling  straddlingCache
 	waiting     atomic.Pointer[waitingCount]
-	unavailable atomic.Pointer[decodedList]
 	// refusal records the most recent file that an import rejected. It is kept in memory, so that
 	// the rejection can be reported even if the import log could not be saved.
 	refusal atomic.Pointer[importlog.Refusal]

@@ -14,6 +14,12 @@ import (
 // DialectValue is the name of the value that holds the table's saved format options.
 const DialectValue = "dialect"
 
+// CataloguePrefix starts the names of the values that hold the table's catalogue.
+const CataloguePrefix = "catalogue/"
+
+// UnavailableValue is the name of the value in which version 6 listed the unavailable items.
+const UnavailableValue = "unavailable"
+
 // tokenIndexName is the name of the index of the idempotency tokens of recent batches.
 const tokenIndexName = engine.LocalPrefix + "tokens"
 
@@ -35,6 +41,18 @@ func InBackups(name string) bool {
 	return engine.InBackups(name) || strings.HasPrefix(name, tokenIndexName)
 }
 
+// RestoreValue sets a value from a backup. A backup's catalogue replaces the table's whole one.
+func (tx *Tx) RestoreValue(name string, b []byte) error {
+	if strings.HasPrefix(name, CataloguePrefix) {
+		for _, own := range tx.Base().ValueNames(CataloguePrefix) {
+			if !tx.ValueChanged(own) {
+				tx.RemoveValue(own)
+			}
+		}
+	}
+	return tx.PutValue(name, b)
+}
+
 // DescribeValue returns a readable description of the named value, for a repair report.
 func DescribeValue(name string) string {
 	switch {
@@ -45,7 +63,9 @@ func DescribeValue(name string) string {
 	case strings.HasPrefix(name, predictionlog.ChunkPrefix),
 		strings.HasPrefix(name, predictionlog.SchemaPrefix):
 		return "the prediction log"
-	case name == unavailableName:
+	case strings.HasPrefix(name, CataloguePrefix):
+		return "a part of the catalogue, including which of its items are unavailable"
+	case name == UnavailableValue:
 		return "the list of unavailable items"
 	case name == unitsName:
 		return "the confirmation of the units"

@@ -41,6 +41,10 @@ type Command struct {
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
 	OnlyNew    bool     `help:"Omit the items that the customer has bought, or that the session has seen." group:"Recommendations:"`
+	Only []string `help:"Recommend only items with this value in the node's catalogue. Repeat the flag for alternatives, or for other attributes." sep:"none" placeholder:"ATTRIBUTE=VALUE" group:"Recommendations:"`
+	Not []string `help:"Omit the items with this value in the node's catalogue. The flag may be repeated." sep:"none" placeholder:"ATTRIBUTE=VALUE" group:"Recommendations:"`
+	Titles bool `help:"Also give the items' titles, from the node's catalogue." group:"Recommendations:"`
+	Baseline bool `help:"Give the baseline's list instead of the model's, as for an A/B test." group:"Recommendations:"`
 	Target     string   `help:"For an event log: predict the next view (the default) or the purchase." enum:"view,purchase," default:"" placeholder:"view|purchase" group:"Recommendations:"`
 	Rerank     []string `help:"For an event log: reorder these search results, given in the search engine's order. All are returned." placeholder:"ITEM" group:"Recommendations:"`
 	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
@@ -108,7 +112,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage(c.Name+" is a data file, not a model",
 			"put the model first: choir predict MODEL "+cli.ShellQuote(c.Name))
 	}
-	if err := cmp.Or(c.checkEventFlags(), c.checkStockFlags()); err != nil {
+	if err := cmp.Or(c.checkEventFlags(), c.checkStockFlags(), c.checkCatalogueFlags()); err != nil {
 		return err
 	}
 	if !c.isModelFile() {
@@ -167,6 +171,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Rerank != nil {
 		parameters["rerank"] = c.Rerank
 	}
+	c.addCatalogueParameters(parameters)
 	request := map[string]any{"inputs": inputs.columns, "parameters": parameters}
 	if c.Reasons {
 		request["outputs"] = append(inputs.outputs, tensorName{"reasons"})
@@ -248,7 +253,7 @@ func (p *prediction) print(w io.Writer, labels []string) {
 		if o.Name == "items" {
 			padding = slices.Index(o.Data, "")
 		}
-		if o.Name == "scores" && padding >= 0 {
+		if (o.Name == "scores" || o.Name == "titles") && padding >= 0 {
 			o.Data = o.Data[:min(padding, len(o.Data))]
 		}
 		if len(labels) == 0 || len(o.Data) != len(labels) || o.Name != "probabilities" {
@@ -267,14 +272,15 @@ func (p *prediction) print(w io.Writer, labels []string) {
 	}
 }
 
-// text joins the values with spaces. Items that contain spaces are quoted.
+// text joins the values with spaces. Titles, and items that contain spaces, are quoted.
 func (t *tensorView) text() string {
 	words := make([]string, len(t.Data))
 	for i, v := range t.Data {
 		if p, ok := v.(float64); ok && (t.Name == "probability" || t.Name == "probabilities") {
 			v = format.Metric(p)
 		}
-		if words[i] = fmt.Sprint(v); t.Name == "items" && strings.Contains(words[i], " ") {
+		if words[i] = fmt.Sprint(v); t.Name == "titles" ||
+			t.Name == "items" && strings.Contains(words[i], " ") {
 			words[i] = strconv.Quote(words[i])
 		}
 	}

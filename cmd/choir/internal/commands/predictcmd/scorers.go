@@ -45,7 +45,8 @@ func (s *scorer) scoreBatch(ctx context.Context, b batch) (scoring.Predictions, 
 
 func (c *Command) scoringOptions() scoring.Request {
 	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
-		Candidates: c.Candidates, OnlyNew: c.OnlyNew, Target: c.Target}
+		Candidates: c.Candidates, OnlyNew: c.OnlyNew, Target: c.Target,
+		Only: c.Only, Not: c.Not, Titles: c.Titles, Baseline: c.Baseline}
 }
 
 // fileScorer returns a scorer that uses a model file.
@@ -129,6 +130,9 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	q.Model = s.Shared
 	if s.Personal != "" && !c.Shared {
 		q.Model, kind = s.Personal, "personal"
+	}
+	if c.Baseline {
+		kind = "baseline"
 	}
 	s.source = fmt.Sprintf("model %s, release %d, %s, %s", s.Name, s.Version, s.Variant, kind)
 	s.score = func(ctx context.Context, b batch) (scoring.Predictions, error) {
