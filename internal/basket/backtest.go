@@ -56,21 +56,20 @@ func (c *Items) linesOf(names []string) (lines []line) {
 
 // Backtest evaluates two predictions of a basket that follows the whole log: r's own, and a given
 // one. That consists of two lists of at most TopK items, without and with Query.OnlyNew. Without
-// Options.Repeats, ok is false if the basket has no new item.
+// Options.Repeats, ok is false if the basket has no new item. r must have no catalogue.
 func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outcome, ok bool) {
 	l := r.Log
 	// Unknown items get ids. Neither r nor a baseline recommends them, because they have no sales.
 	allIDs, newIDs := l.Items.addAll(all), l.Items.addAll(onlyNew)
 	bought, known := basket{lines: l.Items.linesOf(b.Items)}, l.Items.linesOf(b.Given)
 	l.settle()
-	r.signals.recent, r.signals.personal = &l.recent, l.isPersonal()
-	r.predictFrom(append(known, l.history(b.Customer)...))
+	r.predictFrom(r.served, append(known, l.history(b.Customer)...))
 	t := &target{has: make([]bool, l.Items.Len())}
-	t.set(bought, r.signals.bought, r.Repeats)
+	t.set(bought, &r.signals, r.Repeats)
 	own = r.measure(b.Customer, t, r.choice)
 	given, ok = own, t.all > 0
 	given.Served = t.ndcg(allIDs, t.all)
-	t.set(bought, r.signals.bought, false)
+	t.set(bought, &r.signals, false)
 	given.ServedNew = t.ndcg(newIDs, t.new)
 	return own, given, ok
 }

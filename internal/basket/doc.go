@@ -16,6 +16,10 @@
 // which items follow each other, and a recommendation predicts a visitor's next view or purchase.
 // The files events*.go hold what differs.
 //
+// A request scores only its candidates: the items that a signal other than popularity has. Shelves
+// find the most popular of all others, so the list equals that of scoring every item. A node's
+// catalogue (see package catalogue) adds filters, availability and items without events.
+//
 // Each log holds out its newest baskets from the counts. They choose the weights, and evaluate the
 // model on purchases that are later than all that the node trained on.
 package basket

@@ -97,7 +97,7 @@ func (r *Recommender) measure(customer float64, t *target, c choice) Outcome {
 	score := func(w Weights, local bool) (onAll, onNew float64) {
 		s.mix(w.allowing(local), local)
 		onAll = t.ndcg(s.top(TopK), t.all)
-		s.exclude(s.owned)
+		s.exclude(s.owned...)
 		onNew = t.ndcg(s.top(TopK), t.new)
 		if !r.Repeats {
 			onAll = onNew
@@ -107,9 +107,7 @@ func (r *Recommender) measure(customer float64, t *target, c choice) Outcome {
 	o := Outcome{Customer: customer, HasNew: t.new > 0, Short: s.baskets <= ShortHistory}
 	o.Served, o.ServedNew = score(c.weights, r.Local)
 	o.Popular, o.PopularNew = score(popularBaseline(c.sharedBaseline), true)
-	buyAgain := popularBaseline(c.sharedBaseline) // popularity fills a short list
-	buyAgain.BuyAgain = 1e4
-	o.BuyAgain, _ = score(buyAgain, true)
+	o.BuyAgain, _ = score(r.ownBaseline(c.sharedBaseline), true)
 	return o
 }
 
@@ -150,7 +148,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 		}
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.time(), b.time()) })
-	r.signals.recent, r.signals.personal = recent, l.isPersonal()
+	then := r.replaying(recent)
 	t, counted, credit := &target{has: make([]bool, l.Items.Len())}, 0, 0
 	for _, e := range events {
 		if baskets.has(e.customer, e.time(), e.use) {
@@ -166,8 +164,8 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 		if r.Pause != nil {
 			r.Pause()
 		}
-		r.predictFrom(l.known(e.basket))
-		t.set(e.basket, r.signals.bought, r.Repeats)
+		r.predictFrom(then, l.known(e.basket))
+		t.set(e.basket, &r.signals, r.Repeats)
 		if t.all > 0 {
 			each(e.customer, t)
 		}
@@ -180,14 +178,14 @@ type target struct {
 	all, new int    // the number of its items, and of those that are new to the customer
 }
 
-func (t *target) set(b basket, own []float32, repeats bool) {
+func (t *target) set(b basket, s *signals, repeats bool) {
 	clear(t.has)
 	t.all, t.new = 0, 0
 	for item := range b.items {
-		if own[item] == 0 {
+		if !s.owns(item) {
 			t.new++
 		}
-		if own[item] == 0 || repeats {
+		if !s.owns(item) || repeats {
 			t.has[item], t.all = true, t.all+1
 		}
 	}

@@ -82,20 +82,21 @@ func (r *Recommender) replayEvents(cases []eventCase, each func(visitor float64,
 		}
 	}
 	slices.SortStableFunc(later, func(a, b visitorEvent) int { return cmp.Compare(a.time, b.time) })
-	s.recent = new(l.popularityBefore(start))
+	then := r.replaying(new(l.popularityBefore(start)))
 	for _, c := range cases {
 		v, e := &x.visits[c.visit], x.eventOf(c)
 		for ; len(later) > 0 && later[0].time < e.time; later = later[1:] {
-			s.recent.addItem(later[0].item, l.calendar.weight(later[0].time), 1)
-			l.countVisitor(s.recent, later[0].item, later[0].visitor, 1)
+			then.recent.addItem(later[0].item, l.calendar.weight(later[0].time), 1)
+			l.countVisitor(then.recent, later[0].item, later[0].visitor, 1)
 		}
 		if r.Pause != nil {
 			r.Pause()
 		}
 		t := situation{visit: c.visit, time: e.time, customer: math.NaN(), purchase: c.purchase}
 		t.setPast(v, int(c.known))
+		s.begin(then, nil)
 		s.set(t, r.Local)
-		if r.Repeats || s.bought[e.item] == 0 {
+		if r.Repeats || !s.owns(e.item) {
 			each(v.visitor, e.item)
 		}
 	}
@@ -113,7 +114,9 @@ func (r *Recommender) examples(held selection) (examples []example) {
 		return e.purchase && e.use != Test && e.time >= since && !r.Log.reserves(visitor)
 	}), func(c eventCase) bool { return !c.purchase })
 	add := func(visitor float64, item int32) {
-		examples = append(examples, r.events.example(item, visitor))
+		e := r.events.example(item, visitor)
+		e.ownLead = r.ownLead(item)
+		examples = append(examples, e)
 	}
 	r.replayEvents(slices.DeleteFunc(x.selectCases(held), isPurchase), add)
 	r.replayEvents(purchases[max(len(purchases)-maxHeldOut, 0):], add)
@@ -146,14 +149,14 @@ func (r *Recommender) testEvents(events selection) (outcomes []Outcome) {
 func (r *Recommender) measureEvent(visitor float64, item int32, c eventChoice) Outcome {
 	s := r.events
 	o := Outcome{Customer: visitor, Purchase: s.purchase, Next: !s.purchase}
-	o.Repeat, o.HasNew = o.Next && s.bought[item] > 0, o.Next && s.bought[item] == 0
+	o.Repeat, o.HasNew = o.Next && s.owns(item), o.Next && !s.owns(item)
 	gains := func() (onAll, onNew float64) {
-		s.scores[s.hidden()] = excluded
+		s.exclude(s.hidden())
 		if r.Repeats {
 			onAll = gainOf(s.top(TopK), item)
 		}
 		if o.HasNew || !r.Repeats {
-			s.exclude(s.owned)
+			s.exclude(s.owned...)
 			onNew = gainOf(s.top(TopK), item)
 		}
 		if !r.Repeats {
@@ -166,11 +169,9 @@ func (r *Recommender) measureEvent(visitor float64, item int32, c eventChoice) O
 	}
 	s.score(c.weights[[2]bool{s.purchase, r.Local}], r.Local)
 	o.Served, o.ServedNew = gains()
-	baseline := popularBaseline(c.sharedBaseline)
-	s.mix(baseline, true)
+	s.mix(popularBaseline(c.sharedBaseline), true)
 	o.Popular, o.PopularNew = gains()
-	baseline.BuyAgain = 1e7 // popularity fills a short list
-	s.mix(baseline, true)
+	s.mix(r.ownBaseline(c.sharedBaseline), true)
 	o.BuyAgain, _ = gains()
 	return o
 }

@@ -1,6 +1,9 @@
 package basket
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // An event recommender predicts item i with the probability w·s(i) / Σⱼ w·s(j), where s holds the
 // signals. The weights w maximise the likelihood of held-out events.
@@ -41,6 +44,7 @@ type example struct {
 	chosen, all eventWeights
 	fold        int
 	purchase    bool
+	ownLead     float64 // see Recommender.ownLead
 }
 
 // example returns the example for the signals that are set.
@@ -60,12 +64,12 @@ func (s *eventSignals) example(chosen int32, visitor float64) example {
 	}
 	e.all[sharedPopular], e.all[localPopular] = 1, 1
 	for _, item := range s.owned {
-		shared, own := s.model.share(item), float32(recent*s.recent.weights[item])
+		shared, own := s.model.share(item), float32(recent*s.recent.weight(item))
 		e.all[sharedPopular], e.all[localPopular] = e.all[sharedPopular]-shared, e.all[localPopular]-own
 		add(item, seen+sharedPopular, shared)
 		add(item, seen+localPopular, own)
 	}
-	if s.bought[chosen] == 0 {
+	if !s.owns(chosen) {
 		e.chosen[sharedPopular] = s.model.share(chosen)
 		e.chosen[localPopular] = float32(recent * s.recent.weights[chosen])
 	}
@@ -118,8 +122,10 @@ func fitWeights(examples []example, except int, purchase, local bool) eventWeigh
 // eventChoice holds what is fitted on held-out events.
 type eventChoice struct {
 	// The weights are indexed by whether the purchase is predicted, and then by Options.Local.
-	weights        map[[2]bool]*eventWeights
-	sharedBaseline bool // as in choice
+	weights map[[2]bool]*eventWeights
+	// These are as in choice. The second is indexed by whether the purchase is predicted.
+	sharedBaseline bool
+	popularWins    map[bool]bool
 }
 
 // chooseForEvents fits the weights for the given settings of Options.Local.
@@ -131,35 +137,43 @@ func chooseForEvents(examples []example, except int, locals ...bool) eventChoice
 		}
 	}
 	lead := 0.0
+	ownLead := map[bool]float64{}
 	for i := range examples {
 		s := &examples[i].chosen
 		if examples[i].fold != except {
 			lead += math.Sqrt(float64(s[sharedPopular])) - math.Sqrt(float64(s[localPopular]))
+			ownLead[examples[i].purchase] += examples[i].ownLead
 		}
 	}
 	c.sharedBaseline = lead > 0
+	c.popularWins = map[bool]bool{false: ownLead[false] < 0, true: ownLead[true] < 0}
 	return c
 }
 
-// score computes the scores of all items. It excludes the hidden item, and those that
+// score computes the scores of the candidates. It excludes the hidden item, and those that
 // signals.mix excludes.
 func (s *eventSignals) score(w *eventWeights, local bool) {
 	s.mix(Weights{Local: w[localPopular], Shared: w[sharedPopular]}, local)
 	recent := inverse(s.recent.total)
 	for _, item := range s.owned {
-		if s.scores[item] != excluded {
-			s.scores[item] = w[seen+sharedPopular]*s.model.share(item) +
-				w[seen+localPopular]*float32(recent*s.recent.weights[item])
+		if c := s.scored(item); c.visible {
+			c.score = w[seen+sharedPopular]*c.shared + w[seen+localPopular]*float32(recent*c.local)
 		}
 	}
 	for _, v := range s.votes {
-		// A customer may see the items of their earlier visits, however rare.
-		if v.signal == earlierVisits && local && v.item >= s.items.released && s.scores[v.item] == excluded {
-			s.scores[v.item] = 0
-		}
+		s.scored(v.item).score += w[v.signal] * v.score
 	}
-	for _, v := range s.votes {
-		s.scores[v.item] += w[v.signal] * v.score
+	s.exclude(s.hidden())
+}
+
+// usualTotal returns the sum of the scores. If no pairs are known, it adds the score that they would
+// have in a basket, so that popularity does not drown out the titles.
+func (s *eventSignals) usualTotal(w *eventWeights) float64 {
+	isPair := func(v vote) bool {
+		return v.signal < seen && v.score > 0 && s.scored(v.item).visible
 	}
-	s.scores[s.hidden()] = excluded
+	if slices.ContainsFunc(s.votes, isPair) {
+		return s.total()
+	}
+	return max(s.total(), float64(w[localPopular]+w[sharedPopular])/PopularShare)
 }

@@ -70,12 +70,11 @@ type eventSignals struct {
 
 	readBy []uint32 // by visit: the last pass that read it
 	pass   uint32
-	chosen support // of the results of one term or word
+	chosen map[int32]support // of the results of one term or word
 }
 
-// set computes the signals of a situation.
+// set computes the signals of a situation. It must follow signals.begin.
 func (s *eventSignals) set(t situation, local bool) {
-	s.setHistory(nil, nil)
 	s.situation, s.votes = t, s.votes[:0]
 	s.voteOwnItems()
 	if len(s.owned) > 0 {
@@ -85,7 +84,7 @@ func (s *eventSignals) set(t situation, local bool) {
 		s.voteSearch()
 	}
 	for i := range s.votes {
-		if v := &s.votes[i]; v.signal < seen && s.bought[v.item] > 0 {
+		if v := &s.votes[i]; v.signal < seen && s.owns(v.item) {
 			v.signal += seen
 		}
 	}
@@ -96,7 +95,7 @@ func (s *eventSignals) add(item int32, g signal, score float32) {
 	s.votes = append(s.votes, vote{item, g, score})
 }
 
-// voteOwnItems also sets s.owned, newest first, and s.own to the reciprocal of each item's age.
+// voteOwnItems also sets s.owned, newest first, and their `own` to the reciprocal of their age.
 func (s *eventSignals) voteOwnItems() {
 	view, kinds, steps := s.log.viewKind(), map[int32]uint8{}, map[int32]float32{}
 	var events, returns, total float32
@@ -107,9 +106,9 @@ func (s *eventSignals) voteOwnItems() {
 		}
 		events++
 		total += 1 / events
-		if s.bought[e.item] == 0 {
+		if c := s.candidate(e.item); c.bought == 0 {
 			s.owned, kinds[e.item] = append(s.owned, e.item), e.kind
-			s.bought[e.item], s.own[e.item] = 1/(events*events), 1/events
+			c.bought, c.own = 1/(events*events), 1/events
 		} else if e.item != previous {
 			returns++
 		}
@@ -121,7 +120,7 @@ func (s *eventSignals) voteOwnItems() {
 	for i, item := range s.owned {
 		share := steps[item] / total
 		s.add(item, byKind+signal(kinds[item]), share)
-		s.add(item, revisited, share-s.own[item]/total)
+		s.add(item, revisited, share-s.candidate(item).own/total)
 		s.add(item, returning, share*returns/(events+1))
 		if i < 2 {
 			s.add(item, lastItem+signal(i), 1)
@@ -139,6 +138,7 @@ func (s *eventSignals) voteEarlierVisits() {
 			if !e.isSearch() {
 				age++
 				s.add(e.item, earlierVisits, 1/age)
+				s.candidate(e.item).visited = true
 			}
 		}
 	}
@@ -153,12 +153,12 @@ func (s *eventSignals) votePairs(last int32, earlier []int32, local bool) {
 	}
 	total := float32(0)
 	for _, item := range earlier {
-		total += s.own[item]
+		total += s.candidate(item).own
 	}
 	for _, item := range earlier {
-		s.voteTables(item, afterEarlier, nearEarlier, s.own[item]/total)
+		s.voteTables(item, afterEarlier, nearEarlier, s.candidate(item).own/total)
 		if local {
-			s.voteOwnPairs(item, ownNearEarlier, maxVisitsOfEarlier, s.own[item]/total)
+			s.voteOwnPairs(item, ownNearEarlier, maxVisitsOfEarlier, s.candidate(item).own/total)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func (s *eventSignals) voteSearch() {
 // reports whether there are any.
 func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 	from := len(s.votes)
-	s.chosen.reset()
+	clear(s.chosen)
 	has := func(e event) bool { return e.isSearch() && s.log.terms.has(-e.item, key) }
 	s.eachMention(s.log.byWord, key, maxVisitsOfLast, has, func(visitor float64, events []event, at int) {
 		for rank, e := range events[at+1 : min(at+1+maxChoices, len(events))] {
@@ -253,10 +253,12 @@ func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 				return
 			}
 			s.add(e.item, g, 1/float32(rank+1))
-			s.chosen.add(e.item, visitor, 1)
+			visitors := s.chosen[e.item]
+			visitors.add(visitor, 1)
+			s.chosen[e.item] = visitors
 		}
 	})
-	kept := slices.DeleteFunc(s.votes[from:], func(v vote) bool { return !s.chosen.suffices(v.item) })
+	kept := slices.DeleteFunc(s.votes[from:], func(v vote) bool { return !s.chosen[v.item].suffices() })
 	s.votes = s.votes[:from+len(kept)]
 	s.scale(from, g, weight, 1)
 	return len(kept) > 0

@@ -35,7 +35,7 @@ type step struct {
 // steps yields up to `limit` neighbours of an item, strongest first.
 func (m Model) steps(item int32, limit int) iter.Seq2[int32, link] {
 	return func(yield func(int32, link) bool) {
-		from := int(item) * m.width
+		from := min(int(item), m.ids()) * m.width
 		for at := from; at < min(from+min(limit, m.width), len(m.neighbours)); at++ {
 			if m.neighbours[at] == 0 || !yield(int32(m.neighbours[at]), link{m.weights[at], m.nearby[at]}) {
 				return

@@ -1,10 +1,9 @@
 package basket
 
 import (
-	"slices"
 	"strconv"
-	"strings"
 
+	"choir.example/internal/basket/dictionary"
 	"choir.example/internal/data/schemas"
 )
 
@@ -16,19 +15,16 @@ type Items struct {
 	Private func(name string) bool
 
 	private         map[int32]bool
-	first, released int32    // the release's items have ids from first to released-1
-	names           []string // by id
-	ids             map[string]int32
-	local           []int32            // ids of the other items, sorted by name
-	catalogue       *schemas.Catalogue // nil until Find needs it
+	first, released int32                  // the release's items have ids from first to released-1
+	label           *schemas.Column        // the release's
+	names           *dictionary.Dictionary // in the form of schemas.Composed
 }
 
 func newItems(label *schemas.Column) *Items {
-	c := &Items{first: int32(label.Min), released: int32(label.Max) + 1, names: []string{""},
-		ids: map[string]int32{}, private: map[int32]bool{}}
+	c := &Items{first: int32(label.Min), released: int32(label.Max) + 1, label: label,
+		names: dictionary.New(), private: map[int32]bool{}}
 	for id := int32(1); id < c.released; id++ {
-		name := nameIn(label, id)
-		c.names, c.ids[schemas.Composed(name)] = append(c.names, name), id
+		c.names.Append(schemas.Composed(nameIn(label, id)))
 	}
 	return c
 }
@@ -43,19 +39,11 @@ func nameIn(label *schemas.Column, id int32) string {
 // add returns an item's id, and assigns one if the item is new.
 func (c *Items) add(name string) int32 {
 	name = schemas.Composed(name)
-	id, known := c.ids[name]
-	if known {
+	id := c.names.Find(name)
+	if id != 0 {
 		return id
 	}
-	id = int32(len(c.names))
-	at, _ := slices.BinarySearchFunc(c.local, name, func(id int32, name string) int {
-		return strings.Compare(c.names[id], name)
-	})
-	c.names, c.local = append(c.names, name), slices.Insert(c.local, at, id)
-	c.ids[name] = id
-	if c.catalogue != nil {
-		c.catalogue = schemas.ExtendCatalogue(c.catalogue, name, id)
-	}
+	id = c.names.Append(name)
 	if c.Private != nil && c.Private(name) {
 		c.private[id] = true
 	}
@@ -63,17 +51,18 @@ func (c *Items) add(name string) int32 {
 }
 
 // Len returns the largest id plus one.
-func (c *Items) Len() int { return len(c.names) }
+func (c *Items) Len() int { return c.names.Len() }
+
+// Released reports whether an item is one of the release's.
+func (c *Items) Released(id int32) bool { return id < c.released }
 
 // Name returns an item's name as it appears in data files.
-func (c *Items) Name(id int32) string { return c.names[id] }
-
-// Catalogue returns an index of the names of all items. It returns the same pointer until the log
-// gains an item, and must not be used afterwards.
-func (c *Items) Catalogue() *schemas.Catalogue {
-	if c.catalogue == nil {
-		c.catalogue = schemas.NewCatalogue(&schemas.Column{Kind: schemas.ID, Min: 1,
-			Max: float64(len(c.names) - 1), Categories: c.names[1:]})
+func (c *Items) Name(id int32) string {
+	switch {
+	case id == 0:
+		return ""
+	case id < c.released:
+		return nameIn(c.label, id)
 	}
-	return c.catalogue
+	return c.names.Text(id)
 }

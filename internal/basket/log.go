@@ -101,9 +101,6 @@ func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line
 	return customer, n, ok
 }
 
-// Settle does the work that changes would otherwise leave to the next prediction.
-func (l *Log) Settle() { l.settle() }
-
 // settle brings the baskets and the popularity up to date.
 func (l *Log) settle() {
 	l.recent.grow(l.Items.Len())

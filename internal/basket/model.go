@@ -64,6 +64,14 @@ func (m Model) allCustomers() (sum float64) {
 	return sum
 }
 
+// allShares returns the sum of the items' popularity.
+func (m Model) allShares() (sum float64) {
+	for _, share := range m.popularity {
+		sum += float64(share)
+	}
+	return sum
+}
+
 // frequent returns the items for which all pairs are counted, most frequent first.
 func (m Model) frequent() (items []int32) {
 	for item, n := range m.customers {
@@ -94,13 +102,19 @@ func (m Model) shareOf(capacity int, own float64) int {
 	return int(float64(capacity) * min(own*inverse(m.allCustomers()), 1))
 }
 
+// row returns an item's neighbours and their weights, which are empty if the model lacks the item.
+func (m Model) row(item int32) (neighbours, weights []float32) {
+	if int(item) >= m.ids() {
+		return nil, nil
+	}
+	from := int(item) * m.width
+	return m.neighbours[from:][:m.width], m.weights[from:][:m.width]
+}
+
 // vote adds an item's neighbours to the scores, multiplied by the given weight.
 func (m Model) vote(scores []float32, item int32, weight float32) {
-	if int(item) >= m.ids() {
-		return
-	}
-	weights := m.weights[int(item)*m.width:][:m.width]
-	for k, neighbour := range m.neighbours[int(item)*m.width:][:m.width] {
+	neighbours, weights := m.row(item)
+	for k, neighbour := range neighbours {
 		if neighbour == 0 {
 			return
 		}

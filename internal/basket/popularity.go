@@ -1,5 +1,7 @@
 package basket
 
+import "choir.example/internal/basket/journal"
+
 // Half-lives of a purchase in days: in its customer's history, in its node's popularity, and in the
 // federated popularity. The last two differ, so that the mixture's weights can follow a trend or
 // average out noise.
@@ -11,12 +13,22 @@ type popularity struct {
 	baskets []int32   // by item; without decay
 	total   float64   // sum of weights
 
-	unlisted support // of the items that the release lacks
+	unlisted []support // of the items that the release lacks, by their ids minus Items.released
+	// changes lists the items whose counts have changed. It is nil until shelves follow it.
+	changes *journal.Journal
 }
 
 func (p *popularity) grow(items int) {
-	p.weights = append(p.weights, make([]float64, items-len(p.weights))...)
-	p.baskets = append(p.baskets, make([]int32, items-len(p.baskets))...)
+	p.weights = lengthen(p.weights, items)
+	p.baskets = lengthen(p.baskets, items)
+}
+
+// weight returns an item's weight, which is 0 if only the catalogue has the item.
+func (p *popularity) weight(item int32) float64 {
+	if item >= catalogueIDs {
+		return 0
+	}
+	return p.weights[item]
 }
 
 // add adds a basket if sign is 1, and removes it if sign is -1.
@@ -32,4 +44,5 @@ func (p *popularity) addItem(item int32, weight float64, sign int32) {
 	p.baskets[item] += sign
 	p.weights[item] = max(p.weights[item]+weight, 0)
 	p.total += weight
+	p.changes.Add(item)
 }

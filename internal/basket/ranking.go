@@ -2,11 +2,14 @@ package basket
 
 import "math"
 
-// ranking keeps the k items with the highest scores, best first. Of two items with the same score,
-// the one that was offered first ranks higher.
+// ranking keeps the k items with the highest scores, best first.
 type ranking struct {
+	// precedes, if not nil, orders the items of one score. Otherwise, the one that was offered first
+	// ranks higher.
+	precedes func(a, b int32) bool
+
 	k      int
-	floor  float32 // the score that an item must exceed
+	floor  float32 // the lowest score of a full ranking, and otherwise `excluded`
 	items  []int32
 	scores []float32
 }
@@ -14,24 +17,40 @@ type ranking struct {
 // excluded is the score of an item that no ranking accepts.
 var excluded = float32(math.Inf(-1))
 
-func (r *ranking) reset(k int) { *r = ranking{k, excluded, r.items[:0], r.scores[:0]} }
+func (r *ranking) reset(k int) { *r = ranking{r.precedes, k, excluded, r.items[:0], r.scores[:0]} }
+
+func (r *ranking) full() bool { return len(r.items) == r.k }
 
 func (r *ranking) offer(item int32, score float32) {
-	if score > r.floor {
+	if r.accepts(item, score) {
 		r.insert(item, score)
 	}
 }
 
+func (r *ranking) accepts(item int32, score float32) bool {
+	return score >= r.floor && (!r.full() && score > excluded || r.beatsLast(item, score))
+}
+
+func (r *ranking) beatsLast(item int32, score float32) bool {
+	return r.full() && r.beats(item, score, r.k-1)
+}
+
+func (r *ranking) beats(item int32, score float32, rank int) bool {
+	return score > r.scores[rank] ||
+		score == r.scores[rank] && r.precedes != nil && r.precedes(item, r.items[rank])
+}
+
+// insert adds an item that the ranking accepts.
 func (r *ranking) insert(item int32, score float32) {
-	if len(r.items) < r.k {
+	if !r.full() {
 		r.items, r.scores = append(r.items, 0), append(r.scores, 0)
 	}
 	at := len(r.items) - 1
-	for ; at > 0 && score > r.scores[at-1]; at-- {
+	for ; at > 0 && r.beats(item, score, at-1); at-- {
 		r.items[at], r.scores[at] = r.items[at-1], r.scores[at-1]
 	}
 	r.items[at], r.scores[at] = item, score
-	if len(r.items) == r.k {
+	if r.full() {
 		r.floor = r.scores[r.k-1]
 	}
 }

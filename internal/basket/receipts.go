@@ -33,7 +33,9 @@ func (l *Log) known(b basket) []line {
 }
 
 // predictFrom sets the signals for a basket, given the lines that are known before it.
-func (r *Recommender) predictFrom(known []line) {
+func (r *Recommender) predictFrom(on *shelves, known []line) {
+	r.signals.begin(on, nil)
+	r.signals.personal = r.Log.isPersonal()
 	r.signals.setHistory(known, &r.Log.calendar)
 	if r.Log.receipts {
 		r.signals.forItems(r.signals.owned)

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/kernel"
+	"choir.example/internal/basket/catalogue"
 )
 
 // Weights are the weights of a mixture's signals. Each signal sums to 1 over all items, unless it
@@ -23,38 +23,60 @@ type Weights struct {
 // highest weights. It bounds the time of a prediction.
 const maxVoters = 128
 
-// signals holds the scores of all items for one request.
+// signals holds the scores for one request. Only a few items have a signal other than popularity.
+// They are the candidates, and the shelves supply the most popular of the others.
 type signals struct {
-	model  Model
-	items  *Items
-	recent *popularity
+	*shelves
+	items *Items
 	// personal is true if `recent` holds only the customer's own purchases. The federated popularity
 	// then takes its place.
 	personal bool
 	// customerScale converts model.customers to shares.
 	customerScale float64
+	allShares     float64 // the sum of model.popularity
+	filter        catalogue.Matcher
 
-	owned   []int32 // the customer's items
-	baskets int     // the number of the customer's baskets
-	// These are indexed by item. `bought` is positive for exactly the owned items, and `own` is valid
-	// only for them. Both are shares, whereas `related` must be multiplied by relatedScale.
-	bought, own, related []float32
-	relatedScale         float32
+	candidates   candidates
+	owned        []int32 // the customer's items
+	baskets      int     // the number of the customer's baskets
+	relatedScale float32
 
-	scores []float32 // by item; the result of mix
-	best   ranking
+	// These are set by mix.
+	blend blend
+	local bool
+
+	best, voters ranking
+}
+
+// begin starts a request on the given shelves, with a filter that may be nil.
+func (s *signals) begin(on *shelves, filter *catalogue.Filter) {
+	on.update()
+	s.shelves = on
+	s.filter = on.assortment.index.Matcher(filter)
+	s.best.precedes = on.assortment.precedes
+	s.candidates.reset(s.items.Len())
+	s.owned = s.owned[:0]
+	s.baskets = 0
+}
+
+// candidate returns an item's entry, and adds one if necessary. The pointer is valid until the next
+// entry is added.
+func (s *signals) candidate(item int32) *candidate {
+	if c := s.candidates.find(item); c != nil {
+		return c
+	}
+	return s.candidates.add(candidate{item: item, local: s.recent.weight(item),
+		shared: s.model.share(item)})
+}
+
+// owns reports whether an item is one of the customer's.
+func (s *signals) owns(item int32) bool {
+	c := s.candidates.find(item)
+	return c != nil && c.bought > 0
 }
 
 // setHistory finds the items in a customer's lines, and their time-decayed shares.
 func (s *signals) setHistory(lines []line, c *calendar) {
-	for _, item := range s.owned {
-		s.bought[item] = 0
-	}
-	if n := s.items.Len(); len(s.bought) < n {
-		s.bought, s.own = make([]float32, n), make([]float32, n)
-		s.related, s.scores = make([]float32, n), make([]float32, n)
-	}
-	s.owned, s.baskets = s.owned[:0], 0
 	time, newest, weight := math.NaN(), math.Inf(1), float32(0)
 	for _, n := range slices.Backward(lines) {
 		if !n.bought {
@@ -65,21 +87,22 @@ func (s *signals) setHistory(lines []line, c *calendar) {
 			time, newest, s.baskets = n.time, min(newest, age), s.baskets+1
 			weight = float32(max(decay(age-newest, ownHalfLife), 1e-9))
 		}
-		if s.bought[n.item] == 0 {
+		if !s.owns(n.item) {
 			s.owned = append(s.owned, n.item)
 		}
-		s.bought[n.item] += weight
+		s.candidate(n.item).bought += weight
 	}
-	normalise(s.bought, s.owned)
+	s.normalise(func(c *candidate) *float32 { return &c.bought })
 }
 
-func normalise(scores []float32, items []int32) {
+// normalise turns a signal of the customer's items into shares.
+func (s *signals) normalise(signal func(*candidate) *float32) {
 	total := 0.0
-	for _, item := range items {
-		total += float64(scores[item])
+	for _, item := range s.owned {
+		total += float64(*signal(s.candidate(item)))
 	}
-	for _, item := range items {
-		scores[item] /= float32(total)
+	for _, item := range s.owned {
+		*signal(s.candidate(item)) /= float32(total)
 	}
 }
 
@@ -89,103 +112,62 @@ func (s *signals) forNextBasket(local bool) {
 	w := Weights{Local: .7, Shared: .3}.allowing(local && !s.personal)
 	floor := 1 / float64(s.items.released)
 	recent := float64(w.Local) * inverse(s.recent.total)
-	demand := func(item int32) float64 {
-		return floor + recent*s.recent.weights[item] + float64(w.Shared*s.model.share(item))
+	demand := func(c *candidate) float64 {
+		return floor + recent*c.local + float64(w.Shared*c.shared)
 	}
-	s.best.reset(maxVoters)
+	s.voters.reset(maxVoters)
 	for _, item := range s.owned {
-		s.own[item] = s.bought[item] * float32(math.Sqrt(math.Sqrt(demand(item))))
+		c := s.candidate(item)
+		c.own = c.bought * float32(math.Sqrt(math.Sqrt(demand(c))))
 		if item < s.items.released {
-			s.best.offer(item, s.bought[item])
+			s.voters.offer(item, c.bought)
 		}
 	}
-	normalise(s.own, s.owned)
-	clear(s.related)
-	for _, item := range s.best.items {
+	s.normalise(func(c *candidate) *float32 { return &c.own })
+	for i, item := range s.voters.items {
 		// The square root keeps a weekly staple from drowning out the rest of the history.
-		s.model.vote(s.related, item, float32(math.Sqrt(float64(s.bought[item]))))
+		s.vote(item, float32(math.Sqrt(float64(s.voters.scores[i]))))
 	}
-	for item, score := range s.related {
-		if score > 0 {
+	for i := range s.candidates.list {
+		if c := &s.candidates.list[i]; c.related > 0 {
 			// The model reflects the item's share over the whole training period.
-			usual := floor + float64(s.model.customers[item])*s.customerScale
-			s.related[item] *= float32(math.Sqrt(demand(int32(item)) / usual))
+			usual := floor + float64(s.model.customers[c.item])*s.customerScale
+			c.related *= float32(math.Sqrt(demand(c) / usual))
 		}
 	}
-	s.relatedScale = float32(inverse(clampAndSum(s.related[:s.items.released])))
+	s.scaleRelated()
 }
 
 // forItems sets the item-to-item signal to the items that go with the given ones.
 func (s *signals) forItems(items []int32) {
-	clear(s.related)
 	for _, item := range slices.Compact(slices.Sorted(slices.Values(items))) {
-		s.model.vote(s.related, item, 1)
+		s.vote(item, 1)
 	}
-	s.relatedScale = float32(inverse(clampAndSum(s.related)))
+	s.scaleRelated()
 }
 
-// demotion multiplies the scores of a customer's items if Weights.Own is negative.
-const demotion = 1e-9
-
-// withOwn adds the customer's own shares of one of their items to its other signals.
-func (w Weights) withOwn(others, own, bought float32) float32 {
-	if w.Own < 0 {
-		return others * demotion
-	}
-	return others + w.Own*own + w.BuyAgain*bought
-}
-
-// mix computes the scores of all items. An item that the model lacks is eligible only if `local` is
-// true and the customer may see it.
-func (s *signals) mix(w Weights, local bool) {
-	w = w.allowing(!s.personal)
-	related, recent := w.Related*s.relatedScale, float64(w.Local)*inverse(s.recent.total)
-	n := s.model.ids()
-	scores, votes, sold := s.scores[:n], s.related[:n], s.recent.weights[:n]
-	for item, shared := range s.model.popularity {
-		scores[item] = related*votes[item] + float32(recent*sold[item]) + w.Shared*shared
-	}
-	for item := range s.items.first {
-		scores[item] = excluded
-	}
-	for _, item := range s.items.local {
-		s.scores[item] = excluded
-		if local && s.recent.baskets[item] > 0 && s.maySee(item) {
-			s.scores[item] = float32(recent * s.recent.weights[item])
+// vote adds an item's neighbours to the item-to-item signal, multiplied by the given weight.
+func (s *signals) vote(item int32, weight float32) {
+	neighbours, weights := s.model.row(item)
+	for k, neighbour := range neighbours {
+		if neighbour == 0 {
+			return
 		}
-	}
-	for _, item := range s.owned {
-		s.scores[item] = w.withOwn(s.scores[item], s.own[item], s.bought[item])
-	}
-}
-
-// maySee reports whether an item that the model lacks may be shown to the customer.
-func (s *signals) maySee(item int32) bool {
-	return s.bought[item] > 0 || s.recent.unlisted.suffices(item) && !s.items.private[item]
-}
-
-func (s *signals) exclude(items []int32) {
-	for _, item := range items {
-		s.scores[item] = excluded
-	}
-}
-
-// top returns the k items with the highest scores. The result is valid until the next call of a
-// method of s. Ties do not depend on the order in which rows were added.
-func (s *signals) top(k int) []int32 {
-	s.best.reset(k)
-	const step = 128 // most such runs of items have no score that is high enough
-	for from := int32(0); from < s.items.released; from += step {
-		run := s.scores[from:min(from+step, s.items.released)]
-		if kernel.Max(run) <= s.best.floor {
-			continue
+		c := s.candidates.find(int32(neighbour)) // unlike s.candidate, this call is inlined
+		if c == nil {
+			c = s.candidate(int32(neighbour))
 		}
-		for i, score := range run {
-			s.best.offer(from+int32(i), score)
-		}
+		c.related += weight * weights[k]
 	}
-	for _, item := range s.items.local {
-		s.best.offer(item, s.scores[item])
+}
+
+// scaleRelated sets the negative scores of the item-to-item signal to 0, and finds its scale.
+func (s *signals) scaleRelated() {
+	total := 0.0
+	for i := range s.candidates.list {
+		c := &s.candidates.list[i]
+		c.related = max(c.related, 0)
+		total += float64(c.related)
 	}
-	return s.best.items
+	s.relatedScale = float32(inverse(total))
 }

@@ -1,47 +1,43 @@
 package basket
 
-// support counts the distinct visitors of some items. An item with fewer than MinCustomers would
-// show one visitor what another has chosen.
-type support struct {
-	rows     map[itemVisitor]int32
-	visitors map[int32]int32 // by item
-}
+import "math"
 
-type itemVisitor struct {
-	item    int32
-	visitor float64
-}
+// support tells whether an item has MinCustomers distinct visitors. An item with fewer would show
+// one visitor what another has chosen.
+//
+// A set of visitors would take memory for every row. Instead, element k is the sum of the k-th
+// powers of the rows' hashed visitors, modulo 2^64, so rows can also be removed. The Hankel matrix
+// of these sums has one outer product for each visitor (as in Prony's method). Its determinant is
+// therefore exactly 0 with fewer than three. With more, it is 0 for about one item in a million,
+// which then waits for another row.
+type support [2*MinCustomers - 1]uint64
 
 // add counts a row if sign is 1, and removes it if sign is -1.
-func (s *support) add(item int32, visitor float64, sign int32) {
-	if s.rows == nil {
-		s.rows = map[itemVisitor]int32{}
-		s.visitors = map[int32]int32{}
-	}
-	key := itemVisitor{item, visitor}
-	before := s.rows[key]
-	s.rows[key] = before + sign
-	switch {
-	case before == 0:
-		s.visitors[item]++
-	case before+sign == 0:
-		s.visitors[item]--
-		delete(s.rows, key)
+func (s *support) add(visitor float64, sign int32) {
+	hash := mix(math.Float64bits(visitor))
+	power := uint64(int64(sign))
+	for k := range s {
+		s[k] += power
+		power *= hash
 	}
 }
 
-func (s *support) suffices(item int32) bool { return s.visitors[item] >= MinCustomers }
-
-func (s *support) reset() {
-	clear(s.rows)
-	clear(s.visitors)
+func (s support) suffices() bool {
+	m := [5]uint64(s) // the formula is for three visitors, and compiles for no other number
+	return m[0]*(m[2]*m[4]-m[3]*m[3])-m[1]*(m[1]*m[4]-m[2]*m[3])+m[2]*(m[1]*m[3]-m[2]*m[2]) != 0
 }
 
 // countVisitor adds a visitor's item to the support in p, unless the release lists the item.
 func (l *Log) countVisitor(p *popularity, item int32, visitor float64, sign int32) {
-	if item >= l.Items.released {
-		p.unlisted.add(item, visitor, sign)
+	at := int(item - l.Items.released)
+	if at < 0 {
+		return
 	}
+	if at >= len(p.unlisted) {
+		p.unlisted = lengthen(p.unlisted, l.Items.Len()-int(l.Items.released))
+	}
+	p.unlisted[at].add(visitor, sign)
+	p.changes.Add(item)
 }
 
 // countBasket adds a customer's basket to p if sign is 1, and removes it if sign is -1.

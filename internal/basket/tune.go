@@ -73,13 +73,7 @@ type choice struct {
 	// sharedBaseline is true if the federated popularity is a stronger baseline than the node's own,
 	// as it is for a small node with steady demand.
 	sharedBaseline bool
-}
-
-func popularBaseline(shared bool) Weights {
-	if shared {
-		return Weights{Local: 1e-6, Shared: 1}
-	}
-	return Weights{Local: 1, Shared: 1e-6}
+	popularWins    bool // popularity is a stronger baseline than buy-again
 }
 
 // Tune chooses the weights on the log's held-out baskets or events.
@@ -101,6 +95,7 @@ type comparison struct {
 	candidates []Weights
 	gains      [][foldCount]eval.Sample
 	sharedLead [foldCount]float64 // the gain of federated over local popularity
+	ownLead    [foldCount]float64 // the gain of buy-again over local popularity
 }
 
 // compare evaluates all candidates on the selected baskets.
@@ -111,8 +106,9 @@ func (r *Recommender) compare(baskets selection) comparison {
 	r.replay(baskets, func(customer float64, t *target) {
 		list.fill(&r.signals, r.Options)
 		fold, base := foldOf(customer), list.objective(c.candidates[0], t)
-		c.sharedLead[fold] += list.objective(popularBaseline(true), t) -
-			list.objective(popularBaseline(false), t)
+		popular := list.objective(popularBaseline(false), t)
+		c.sharedLead[fold] += list.objective(popularBaseline(true), t) - popular
+		c.ownLead[fold] += list.objective(r.ownBaseline(false), t) - popular
 		for i, w := range c.candidates {
 			c.gains[i][fold].Add(list.objective(w, t) - base)
 		}
@@ -138,13 +134,14 @@ func (c comparison) best(except int) choice {
 			best, bestGain = c.candidates[i], gain
 		}
 	}
-	lead := 0.0
-	for k, gain := range c.sharedLead {
+	var sharedLead, ownLead float64
+	for k := range foldCount {
 		if k != except {
-			lead += gain
+			sharedLead += c.sharedLead[k]
+			ownLead += c.ownLead[k]
 		}
 	}
-	return choice{best, lead > 0}
+	return choice{best, sharedLead > 0, ownLead < 0}
 }
 
 // shortlist holds the items that rank high by some signal. Comparing the candidates on these alone
@@ -170,16 +167,16 @@ func (l *shortlist) fill(s *signals, o Options) {
 		mixture(0, .99, .99), mixture(.1, .99, .2)} {
 		s.mix(w.allowing(o.Local), o.Local)
 		l.items = append(l.items, s.top(2*TopK)...)
-		s.exclude(s.owned)
+		s.exclude(s.owned...)
 		l.items = append(l.items, s.top(2*TopK)...)
 	}
 	for i, item := range l.items {
 		if slices.Contains(l.items[:i], item) {
 			continue
 		}
-		e := shortlisted{item: item, own: s.own[item], bought: s.bought[item], shared: s.model.share(item),
-			related: s.related[item] * s.relatedScale,
-			local:   float32(s.recent.weights[item] * inverse(s.recent.total))}
+		c := s.candidate(item)
+		e := shortlisted{item: item, own: c.own, bought: c.bought, shared: c.shared,
+			related: c.related * s.relatedScale, local: float32(c.local * inverse(s.recent.total))}
 		if e.bought == 0 {
 			l.new = append(l.new, e)
 		} else if o.Repeats {

@@ -17,22 +17,27 @@ import (
 // a JSON array or a space-separated list of names. Item names may themselves contain spaces, so the
 // string is split by matching the longest name that the schema lists.
 
-// Catalogue looks up a recommender's items by name. It is safe for concurrent use.
+// Catalogue looks up a recommender's items by name. It is safe for concurrent use, unless it is
+// extended.
 type Catalogue struct {
 	label   *Column
 	ids     map[string]float64 // maps each listed item name to its id
 	phrases phrases
+	// See ExtendCatalogue. `more` may be nil.
+	more    func(name string) int32
+	longest int
 }
 
 // NewCatalogue indexes the items of a label column of kind ID.
 func NewCatalogue(label *Column) *Catalogue {
-	return &Catalogue{label, label.words(), label.phrases(func(string) bool { return true })}
+	return &Catalogue{label: label, ids: label.words(),
+		phrases: label.phrases(func(string) bool { return true })}
 }
 
 // Find looks up the items named in a decoded JSON value. It returns the ids of the known items and
 // the names of the unknown ones. ids is non-nil unless there is an error.
 func (c *Catalogue) Find(items any) (ids []int32, unknown []string, err error) {
-	names, err := namesIn(items, func(string) phrases { return c.phrases })
+	names, err := c.names(items)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -55,7 +60,7 @@ func FindEach(c *Catalogue, items any) (names []string, ids []int32, err error) 
 			items, _ = jsonvalue.Value([]byte(text)) // cannot fail: the JSON is valid
 		}
 	}
-	if names, err = namesIn(items, func(string) phrases { return c.phrases }); err != nil {
+	if names, err = c.names(items); err != nil {
 		return nil, nil, err
 	}
 	ids = make([]int32, len(names))
@@ -76,19 +81,63 @@ func FindEach(c *Catalogue, items any) (names []string, ids []int32, err error) 
 // ItemName returns the form in which an item's name is compared.
 func ItemName(spelled string) string { return Composed(strings.TrimSpace(spelled)) }
 
-// ExtendCatalogue returns a catalogue of listed items with one more. It reuses the
-// memory of c, which must not be in concurrent use and must not be used afterwards.
-func ExtendCatalogue(c *Catalogue, name string, id int32) *Catalogue {
+// ExtendCatalogue returns a catalogue with further items. `find` returns the id of any item, including
+// those of c, or 0 for an unknown name. No name has more than `longest` bytes.
+func ExtendCatalogue(c *Catalogue, longest int, find func(name string) int32) *Catalogue {
 	next := *c
-	next.ids[name] = float64(id)
-	if strings.Contains(name, " ") {
-		at, _ := slices.BinarySearch(next.phrases, name)
-		next.phrases = slices.Insert(next.phrases, at, name)
-	}
+	next.more = find
+	next.longest = longest
 	return &next
 }
 
+func (c *Catalogue) names(items any) ([]string, error) {
+	return namesIn(items, func(text string) phrases {
+		if c.more == nil {
+			return c.phrases
+		}
+		return c.phrasesIn(text)
+	})
+}
+
+// phrasesIn returns the names of several words that occur in a text. An extended catalogue has too
+// many names to keep them sorted.
+func (c *Catalogue) phrasesIn(text string) (found phrases) {
+	for text != "" {
+		name := firstWord(text)
+		for end := len(name); end < len(text); {
+			rest := strings.TrimLeftFunc(text[end:], unicode.IsSpace)
+			end = len(text) - len(rest) + len(firstWord(rest))
+			if end > c.longest {
+				break
+			}
+			if c.more(text[:end]) != 0 {
+				name = text[:end]
+			}
+		}
+		if strings.Contains(name, " ") {
+			found = append(found, name)
+		}
+		text = strings.TrimSpace(text[len(name):])
+	}
+	slices.Sort(found)
+	return found
+}
+
 func (c *Catalogue) id(name string) (id float64, known bool) {
+	if c.more == nil {
+		return c.listedID(name)
+	}
+	found := c.more(name)
+	if found == 0 {
+		found = c.more(FoldedID(name))
+	}
+	if found == 0 {
+		return c.listedID(name)
+	}
+	return float64(found), true
+}
+
+func (c *Catalogue) listedID(name string) (id float64, known bool) {
 	if !c.label.named() {
 		id, err := c.label.parse(name)
 		return id, err == nil && name != ""

@@ -1,6 +1,7 @@
 package predictor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -46,6 +47,22 @@ func NewSelection(
 	return s, nil
 }
 
+// Renew parses the request's lists again, after the ids of its items have become invalid. It keeps
+// the rows that are filled.
+func (s *Selection) Renew(c *task.Catalogue, soldOut *unavailable.Cache, q Request) error {
+	next, err := NewSelection(c, soldOut, q, 0, s.Query.K, &Warnings{})
+	if err != nil {
+		return err
+	}
+	if next.items.Width != s.items.Width {
+		return errors.New("the catalogue changed during the request; send it again")
+	}
+	next.items = s.items
+	next.scores = s.scores
+	*s = *next
+	return nil
+}
+
 // readResults parses the search results to re-rank.
 func (s *Selection) readResults(c *task.Catalogue, q Request, rows int) (err error) {
 	if s.names, s.ids, err = schemas.FindEach(c, q.Rerank); err != nil {
@@ -83,7 +100,7 @@ func (s *Selection) Fill(row int, r *basket.Recommender, query basket.Query) {
 	if !s.reranks {
 		best, shares := r.Recommend(query)
 		for rank, item := range best {
-			items[rank], scores[rank] = r.Log.Items.Name(item), shares[rank]
+			items[rank], scores[rank] = r.Name(item), shares[rank]
 		}
 		return
 	}

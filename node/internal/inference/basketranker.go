@@ -48,11 +48,12 @@ func (r basketRanker) Rank(
 	defer r.mu.Unlock()
 	p := r.purchases
 	// A shared prediction must not reveal the node's own items, not even by a missing warning.
-	catalogue, soldOut := func() *schemas.Catalogue { return r.released }, &p.unavailable.shared
+	soldOut := &p.unavailable.shared
 	if !shared {
-		catalogue, soldOut = p.Log.Items.Catalogue, &p.unavailable.local
+		soldOut = &p.unavailable.local
 	}
-	s, err := predictor.NewSelection(catalogue(), soldOut, q, len(r.rows), k, w)
+	index := p.Catalogue()
+	s, err := predictor.NewSelection(p.Finder(r.released, shared), soldOut, q, len(r.rows), k, w)
 	if err != nil {
 		return nil, err
 	}
@@ -65,13 +66,19 @@ func (r basketRanker) Rank(
 		if err := r.cancelled(); err != nil {
 			return nil, err
 		}
+		if p.Catalogue() != index {
+			index = p.Catalogue()
+			if err := s.Renew(p.Finder(r.released, shared), soldOut, q); err != nil {
+				return nil, err
+			}
+		}
 		query := s.Query
 		query.Session, query.Customer = p.at.Visitor(row)
 		query.Words, query.SharedOnly = p.at.Words(row), shared
 		searches = searches || len(query.Words) > 0
 		if r.lists == nil {
 			query.With = predictor.ListedItems(row[p.from:p.to])
-		} else if unknown := p.addList(&query, r.lists[i], catalogue()); unknown != nil {
+		} else if unknown := p.addList(&query, r.lists[i], r.released); unknown != nil {
 			w.Add(schemas.PurchaseHistory(p.schema).Name, i, r.lists[i].unknown(unknown), "skipped")
 		}
 		s.Fill(i, p.Recommender, query)
@@ -82,24 +89,26 @@ func (r basketRanker) Rank(
 	return s.Outputs(), nil
 }
 
-// addList adds the items that a request lists to a query. For an event log, it returns the names
-// that the catalogue lacks. For a purchase log, readItemLists has already warned about them.
-func (p *purchases) addList(q *basket.Query, list itemList, c *schemas.Catalogue) []string {
+// addList adds the items that a request lists to a query. It returns the names that are of no use.
+// For a purchase log, those do not reveal which items the node sells.
+func (p *purchases) addList(q *basket.Query, list itemList, released *schemas.Catalogue) []string {
 	q.With = list.ids
 	if list.raw == nil {
 		return nil
 	}
-	local, unknown, _ := c.Find(list.raw) // readItemLists has reported any error
+	// readItemLists has reported any error.
+	local, unknown, _ := p.Finder(released, q.SharedOnly).Find(list.raw)
 	if p.events {
 		q.With = local
 		return unknown
 	}
+	listed, unknown, _ := p.Finder(released, true).Find(list.raw)
 	// The release may have read the first word of a new item's name as another item.
 	slices.Sort(local)
-	q.With = slices.DeleteFunc(slices.Clone(list.ids), func(id int32) bool {
+	q.With = slices.DeleteFunc(listed, func(id int32) bool {
 		_, found := slices.BinarySearch(local, id)
-		return !found
+		return !found && p.Log.Items.Released(id)
 	})
 	q.Exclude = append(local, q.Exclude...)
-	return nil
+	return unknown
 }

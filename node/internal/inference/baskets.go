@@ -95,9 +95,7 @@ func (p *purchases) load(table *store.Store, limit int, pause func() error) erro
 	p.Pause = func() { _ = pause() } // tuning cannot be interrupted, so the error is read below
 	p.Tune()
 	p.Pause, p.tunedOn = nil, p.Log.Len()
-	if p.Local {
-		p.Log.Items.Catalogue() // so that no request builds it
-	}
+	p.Settle()
 	return pause()
 }
 

@@ -40,7 +40,7 @@ func (r *release) readItemLists(
 			if r.predictor.UnseenHandler(w) == nil {
 				return nil, fmt.Errorf("row %d: input %s: %s", i+1, in.itemList, why)
 			}
-			if r.model.Schema.Problem() != schemas.Events { // there, the node's own pairs may know the item
+			if r.histories == nil || r.histories.baskets == nil { // otherwise, see purchases.addList
 				w.Add(in.itemList, i, why, "skipped")
 			}
 		}
