@@ -22,6 +22,7 @@ func (d *dataRoutes) serveCatalogue(mux *http.ServeMux) {
 			if err != nil {
 				return nil, err
 			}
+			defer d.server.SettleCatalogue(table)
 			return f(table.Catalogue(), r)
 		}))
 	}
@@ -53,6 +54,7 @@ func (d *dataRoutes) handleImportCatalogue(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer d.server.SettleCatalogue(table)
 	return table.Catalogue().Import(r.Context(), file, o)
 }
 

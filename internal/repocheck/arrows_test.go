@@ -160,8 +160,8 @@ var dataPackages = []string{
 	"internal/data/datasets", "internal/data/validate", "internal/data/readers/grid",
 	"internal/data/readers/parse", "internal/data/readers/parquet", "internal/data/readers/xlsx",
 	"internal/data/readers/arrays",
-	"internal/data/readers", "internal/data/plansfile", "internal/data/infer",
-	"internal/data/samples", "model/data",
+	"internal/data/readers", "internal/data/plansfile", "internal/data/productfile",
+	"internal/data/infer", "internal/data/samples", "model/data",
 }
 
 // highestData maps a directory tree to the last entry of dataPackages that it may import; the

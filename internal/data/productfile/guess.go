@@ -120,7 +120,7 @@ func (g *guesser) guess(header []string, sample []record) (r *roles, err error) 
 	if err != nil {
 		return nil, err
 	}
-	r.negated = r.available != absent && 
+	r.negated = r.available != absent &&
 		(g.named(soldOutNames...)(r.available) || g.named("discontinued")(r.available))
 	return r, g.chooseAttributes(r)
 }

@@ -1,6 +1,7 @@
 package productfile
 
 import (
+	"slices"
 	"strconv"
 
 	"choir.example/internal/data/schemas"
@@ -8,13 +9,13 @@ import (
 
 // IDs spells products' ids as a table spells its items.
 type IDs struct {
-	table  *schemas.Schema
-	label *schemas.Column
+	scans  int
+	label  *schemas.Column
 	listed map[string]bool // nil until it is needed
 }
 
 // NewIDs returns the spelling of a table whose label holds items.
-func NewIDs(table *schemas.Schema) *IDs { return &IDs{table: table, label: table.LabelColumn()} }
+func NewIDs(table *schemas.Schema) *IDs { return &IDs{label: table.LabelColumn()} }
 
 // Of returns the name that the table gives to the item in a cell.
 func (d *IDs) Of(cell string) string {
@@ -25,21 +26,24 @@ func (d *IDs) Of(cell string) string {
 			return strconv.FormatUint(number, 10)
 		}
 	}
-	if folded == id {
+	if folded == id || d.lists(id) { // older tables list such spellings as they are
 		return id
 	}
-	if !d.lists(id) && (d.table.FoldIDs || d.lists(folded)) {
-		return folded
-	}
-	return id
+	return folded
 }
+
+// maxScans is the number of lookups after which indexing the table's items pays.
+const maxScans = 16
 
 // lists reports whether the table's schema lists an item.
 func (d *IDs) lists(id string) bool {
+	if d.scans++; d.scans <= maxScans {
+		return slices.Contains(d.label.Categories, id)
+	}
 	if d.listed == nil {
-		d.listed = map[string]bool{}
+		d.listed = make(map[string]bool, len(d.label.Categories))
 		for _, name := range d.label.Categories {
-			d.listed[schemas.Composed(name)] = true
+			d.listed[name] = true
 		}
 	}
 	return d.listed[id]

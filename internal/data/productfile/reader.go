@@ -58,7 +58,7 @@ func Read(
 		return Result{}, err
 	}
 	const several = 3
-	r.result.Unmatched = !r.matched && r.result.Rows >= several && len(r.ids.listed) > 0
+	r.result.Unmatched = !r.matched && r.result.Rows >= several && len(r.ids.label.Categories) > 0
 	return r.result, nil
 }
 
@@ -69,11 +69,11 @@ type reader struct {
 	each    func(Row) error
 	guesser guesser
 
-	sample []record
-	roles  *roles
-	parent record // the first row of the current product, in a file that lists variants below it
-	matched bool // whether the table lists one of the ids
-	result Result
+	sample  []record
+	roles   *roles
+	parent  record // the first row of the current product, in a file that lists variants below it
+	matched bool   // whether the table lists one of the ids
+	result  Result
 }
 
 func (r *reader) readAll() error {

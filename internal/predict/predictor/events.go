@@ -82,7 +82,7 @@ type fileRanker struct {
 
 func (f fileRanker) Rank(q Request, k int, w *Warnings) ([]task.Tensor, error) {
 	r := f.release
-	s, err := NewSelection(r.catalogue, &r.unavailable, q, len(f.rows), k, w)
+	s, err := NewSelection(r.catalogue, q, len(f.rows), k, w)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"choir.example/internal/basket/catalogue"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -25,8 +24,6 @@ type Release struct {
 	predictor task.Predictor
 	runner    runner
 	catalogue *task.Catalogue // nil unless the model is a recommender
-
-	unavailable unavailable.Cache
 }
 
 // New prepares m, which must have a schema, for prediction. It retains m but does not modify it.
@@ -81,8 +78,8 @@ type Request struct {
 	// Exclude lists items that must not be recommended. Candidates lists the only items that may be
 	// recommended. Both are decoded JSON values, and nil means no restriction.
 	Exclude, Candidates any
-	// Unavailable lists more items to omit, without warnings. Only a recommender may have it.
-	Unavailable *unavailable.List
+	// Unavailable holds the ids of more items to omit. A Ranker ignores it, and uses its catalogue.
+	Unavailable []int32
 	// Filter, if not nil, omits the items that fail it. Baseline requests the baseline's list. Both
 	// need a Ranker.
 	Filter   *catalogue.Filter
@@ -179,7 +176,7 @@ func (r *Release) answer(
 		q.Owned = task.RuledOut(r.task, q.Owned)
 	}
 	task.LeaveOut(logits, q.Owned)
-	filter.Exclude = append(r.unavailable.IDs(q.Unavailable, r.catalogue), filter.Exclude...)
+	filter.Exclude = append(filter.Exclude, q.Unavailable...)
 	filter.Apply(logits, r.model.Network.Outputs())
 	return requested.Answer(r.model.Thresholds, logits), nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/model/task"
 )
 
@@ -20,14 +19,12 @@ type Selection struct {
 	reranks       bool
 	names         []string // the items to re-rank, as the request spells them
 	ids           []int32  // their ids; 0 if the catalogue lacks the item
-	omitted       []int    // the positions of excluded or unavailable items without an id
+	omitted       []int    // the positions of excluded items without an id
 }
 
 // NewSelection parses a request's lists of items with the catalogue c. k is the number of items to
 // recommend for each row.
-func NewSelection(
-	c *task.Catalogue, soldOut *unavailable.Cache, q Request, rows, k int, w *Warnings,
-) (*Selection, error) {
+func NewSelection(c *task.Catalogue, q Request, rows, k int, w *Warnings) (*Selection, error) {
 	filter, err := FilterOf(c, q, w)
 	if err != nil {
 		return nil, err
@@ -41,7 +38,7 @@ func NewSelection(
 	}
 	s.Query = basket.Query{K: k, OnlyNew: q.OnlyNew, Purchase: q.Target == TargetPurchase,
 		Candidates: filter.Candidates, Filter: q.Filter, Baseline: q.Baseline,
-		Exclude: slices.Clip(append(soldOut.IDs(q.Unavailable, c), filter.Exclude...))}
+		Exclude: slices.Clip(filter.Exclude)}
 	s.items = task.Tensor{Name: "items", Width: k, Texts: make([]string, rows*k)}
 	s.scores = task.Tensor{Name: "scores", Width: k, Numbers: make([]float64, rows*k)}
 	return s, nil
@@ -49,8 +46,8 @@ func NewSelection(
 
 // Renew parses the request's lists again, after the ids of its items have become invalid. It keeps
 // the rows that are filled.
-func (s *Selection) Renew(c *task.Catalogue, soldOut *unavailable.Cache, q Request) error {
-	next, err := NewSelection(c, soldOut, q, 0, s.Query.K, &Warnings{})
+func (s *Selection) Renew(c *task.Catalogue, q Request) error {
+	next, err := NewSelection(c, q, 0, s.Query.K, &Warnings{})
 	if err != nil {
 		return err
 	}
@@ -86,7 +83,7 @@ func (s *Selection) readResults(c *task.Catalogue, q Request, rows int) (err err
 		switch name = schemas.ItemName(name); {
 		case name == "":
 			return fmt.Errorf("item %d is empty", i+1)
-		case s.ids[i] == 0 && (excluded[name] || q.Unavailable.Has(name)):
+		case s.ids[i] == 0 && excluded[name]:
 			s.omitted = append(s.omitted, i)
 		}
 	}

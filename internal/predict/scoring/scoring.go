@@ -133,10 +133,10 @@ type Request struct {
 	OnlyNew    bool     `json:"only_new,omitempty"`
 	Target     string   `json:"target,omitempty"`
 	// Only and Not hold conditions of the form attribute=value. They, Titles and Baseline need a node.
-	Only []string `json:"only,omitempty"`
-	Not []string `json:"not,omitempty"`
-	Titles bool `json:"titles,omitempty"`
-	Baseline bool `json:"baseline,omitempty"`
+	Only     []string `json:"only,omitempty"`
+	Not      []string `json:"not,omitempty"`
+	Titles   bool     `json:"titles,omitempty"`
+	Baseline bool     `json:"baseline,omitempty"`
 	// Identifiers is empty if the batch must not be logged.
 	Identifiers Identifiers `json:"identifiers,omitempty"`
 	// Last makes the node finish writing its log, and set Predictions.Log.

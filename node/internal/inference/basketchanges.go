@@ -70,7 +70,7 @@ func (p *purchases) applyPosted(own *schemas.Schema, taken store.Taken, before u
 	}
 	apply(taken.Before, -1)
 	apply(taken.After, 1)
-	p.Settle()
+	p.settle()
 	return current
 }
 
@@ -195,7 +195,7 @@ func (c changes) applyBlock(
 				change(c.to, now.Row(i), 1)
 			}
 		}
-		c.index.Settle()
+		c.index.settle()
 		mu.Unlock()
 		err = pause()
 	}

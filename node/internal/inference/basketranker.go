@@ -1,10 +1,12 @@
 package inference
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/basket/catalogue"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model/task"
@@ -17,6 +19,7 @@ type basketRanker struct {
 	lists    []itemList // nil if only the rows hold the request's items
 	released *schemas.Catalogue
 	shared   bool // whether the request asks for the federated model only
+	options  catalogueOptions
 	// cancelled returns an error once the client has left.
 	cancelled func() error
 }
@@ -24,14 +27,17 @@ type basketRanker struct {
 // ranker returns the predictor.Ranker for rows that histories.complete has prepared. It returns nil
 // unless the model is a basket recommender.
 func (r *release) ranker(
-	ctx context.Context, rows []schemas.Row, lists []itemList, shared bool,
+	ctx context.Context, rows []schemas.Row, lists []itemList, shared bool, options catalogueOptions,
 ) predictor.Ranker {
 	h := r.histories
-	if h == nil || h.baskets == nil || rows == nil {
+	if !h.ranks() || rows == nil {
 		return nil
 	}
-	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared, ctx.Err}
+	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared, options, ctx.Err}
 }
+
+// ranks reports whether the model is a recommender of baskets or events.
+func (h *histories) ranks() bool { return h != nil && h.baskets != nil }
 
 // usesLocalSales reports whether the model is a basket recommender that may use the node's own
 // popularity and items. They take the place of a personal model.
@@ -47,14 +53,25 @@ func (r basketRanker) Rank(
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.purchases
-	// A shared prediction must not reveal the node's own items, not even by a missing warning.
-	soldOut := &p.unavailable.shared
-	if !shared {
-		soldOut = &p.unavailable.local
+	var s *predictor.Selection
+	var parsedWith *catalogue.Index
+	// selectItems parses the request's lists, and again if the catalogue has been replaced.
+	selectItems := func() (err error) {
+		if s != nil && p.Catalogue() == parsedWith {
+			return nil
+		}
+		parsedWith = p.Catalogue()
+		// A shared prediction must not reveal the node's own items, not even by a missing warning.
+		finder := p.Finder(r.released, shared)
+		if s != nil {
+			return s.Renew(finder, q)
+		}
+		if q.Filter, err = r.options.filter(parsedWith); err == nil {
+			s, err = predictor.NewSelection(finder, q, len(r.rows), k, w)
+		}
+		return err
 	}
-	index := p.Catalogue()
-	s, err := predictor.NewSelection(p.Finder(r.released, shared), soldOut, q, len(r.rows), k, w)
-	if err != nil {
+	if err := p.withCatalogue(selectItems); err != nil {
 		return nil, err
 	}
 	searches := false
@@ -63,30 +80,38 @@ func (r basketRanker) Rank(
 			r.mu.Unlock()
 			r.mu.Lock()
 		}
-		if err := r.cancelled(); err != nil {
+		searches = searches || len(p.at.Words(row)) > 0
+		err := p.withCatalogue(func() error {
+			if err := cmp.Or(r.cancelled(), selectItems()); err != nil {
+				return err
+			}
+			s.Fill(i, p.Recommender, r.query(p, s.Query, i, shared, w))
+			return nil
+		})
+		if err != nil {
 			return nil, err
 		}
-		if p.Catalogue() != index {
-			index = p.Catalogue()
-			if err := s.Renew(p.Finder(r.released, shared), soldOut, q); err != nil {
-				return nil, err
-			}
-		}
-		query := s.Query
-		query.Session, query.Customer = p.at.Visitor(row)
-		query.Words, query.SharedOnly = p.at.Words(row), shared
-		searches = searches || len(query.Words) > 0
-		if r.lists == nil {
-			query.With = predictor.ListedItems(row[p.from:p.to])
-		} else if unknown := p.addList(&query, r.lists[i], r.released); unknown != nil {
-			w.Add(schemas.PurchaseHistory(p.schema).Name, i, r.lists[i].unknown(unknown), "skipped")
-		}
-		s.Fill(i, p.Recommender, query)
 	}
 	if searches && shared {
 		w.AddNote(predictor.TermIgnored(p.schema))
 	}
 	return s.Outputs(), nil
+}
+
+// query adds the visitor and the items of row i to a query.
+func (r basketRanker) query(
+	p *purchases, q basket.Query, i int, shared bool, w *predictor.Warnings,
+) basket.Query {
+	row := r.rows[i]
+	q.Session, q.Customer = p.at.Visitor(row)
+	q.Words = p.at.Words(row)
+	q.SharedOnly = shared
+	if r.lists == nil {
+		q.With = predictor.ListedItems(row[p.from:p.to])
+	} else if unknown := p.addList(&q, r.lists[i], r.released); unknown != nil {
+		w.Add(schemas.PurchaseHistory(p.schema).Name, i, r.lists[i].unknown(unknown), "skipped")
+	}
+	return q
 }
 
 // addList adds the items that a request lists to a query. It returns the names that are of no use.

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/basket/catalogue"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
@@ -92,8 +93,28 @@ func (p *purchases) load(table *store.Store, limit int, pause func() error) erro
 	p.Pause = func() { _ = pause() } // tuning cannot be interrupted, so the error is read below
 	p.Tune()
 	p.Pause, p.tunedOn = nil, p.Log.Len()
-	p.Settle()
+	p.settle()
 	return pause()
+}
+
+// withCatalogue calls f while the recommender has the table's catalogue to itself. All calls that
+// serve requests or settle changes need it. Acquire histories.mu first.
+func (p *purchases) withCatalogue(f func() error) error {
+	if p.table == nil {
+		return f()
+	}
+	return p.table.Catalogue().Use(func(index *catalogue.Index, _ uint64) error {
+		p.SetCatalogue(index)
+		return f()
+	})
+}
+
+// settle does the work that changes would leave to the next request, which reports any error.
+func (p *purchases) settle() {
+	_ = p.withCatalogue(func() error {
+		p.Settle()
+		return nil
+	})
 }
 
 // hold replaces the index's snapshot.

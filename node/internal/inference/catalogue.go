@@ -94,6 +94,23 @@ func unavailableIn(label *schemas.Column, index *catalogue.Index) (ids []int32) 
 	return ids
 }
 
+// SettleCatalogue prepares the recommenders of a table after its catalogue has changed, so that no
+// request has to. The server may be nil.
+func (s *Server) SettleCatalogue(table *store.Store) {
+	if s == nil {
+		return
+	}
+	for _, m := range s.models() {
+		if h := m.histories; h.ranks() {
+			h.mu.Lock()
+			if p := h.purchases; p != nil && p.table == table {
+				p.settle()
+			}
+			h.mu.Unlock()
+		}
+	}
+}
+
 // titlesOutput is the name of the output, and of the parameter that requests it.
 const titlesOutput = "titles"
 

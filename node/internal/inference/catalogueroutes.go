@@ -67,6 +67,7 @@ func (s *Server) withCatalogue(
 	table, err := s.deps.tableByName(r.PathValue("table"))
 	if err == nil {
 		reply, err = f(table.Catalogue())
+		s.SettleCatalogue(table)
 	}
 	switch {
 	case err == nil:

@@ -58,7 +58,7 @@ type inferReply struct {
 	prediction [16]byte
 	warnings   string // warnings about the request, for the client; may be empty
 	personal   bool   // whether the personal model was used
-	baseline bool // whether the baseline replaced the model
+	baseline   bool   // whether the baseline replaced the model
 	// personalTime is the time spent applying the personal model. It is subtracted from the latency
 	// that the node reports to the coordinators.
 	personalTime time.Duration

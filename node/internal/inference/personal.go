@@ -17,7 +17,7 @@ const (
 	answerParameter = "answer"
 	sharedAnswer    = "shared"
 	personalAnswer  = "personal"
-	baselineAnswer = "baseline" // also the parameter that requests the baseline's list
+	baselineAnswer  = "baseline" // also the parameter that requests the baseline's list
 )
 
 // personalAdjuster returns a function that converts the federated model's outputs into those of the

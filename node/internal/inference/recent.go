@@ -109,6 +109,7 @@ type predictionEntry struct {
 	rawValues int32
 
 	zoneless bool // true if the request gave a time without a time zone
+	baseline bool // see prediction.baseline
 	erased   bool // true if the inputs were overwritten because a customer was erased
 }
 
@@ -130,7 +131,7 @@ func (m *recentPredictions) add(p *prediction) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := predictionEntry{id: p.id, at: p.at.UnixNano(), model: m.retainModel(p), count: int32(p.count),
-		zoneless: p.zoneless}
+		zoneless: p.zoneless, baseline: p.baseline}
 	if len(p.rows) > 0 {
 		rows := append(slices.Clip(p.rows), p.extendedRows...)
 		if p.rawInputs != nil {
@@ -284,7 +285,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	}
 	r := m.ring[n%uint64(len(m.ring))]
 	p := &prediction{id: id, model: m.models[r.model].model, count: int(r.count),
-		at: time.Unix(0, r.at), zoneless: r.zoneless}
+		at: time.Unix(0, r.at), zoneless: r.zoneless, baseline: r.baseline}
 	if r.width == 0 {
 		return p
 	}

@@ -97,6 +97,7 @@ type release struct {
 	// encode replaces the texts in rows with vectors. It is a copy of Deps.Encode, and may be nil.
 	encode          func(*schemas.Schema, []schemas.Row) (int, error)
 	histories       *histories
+	catalogue       *servedCatalogue // nil unless the model is a recommender
 	historyFeatures *historyFeatures
 	outputSpecs     []task.Tensor // names, types and widths of the model's outputs, without data
 	// counts the rows whose predicted probability reached the job's alert threshold
@@ -359,6 +360,7 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	// The error can be ignored, because the release has passed SelfTest, which makes the same call.
 	release.predictor, _ = predictor.New(m)
 	release.outputSpecs = release.describeOutputs()
+	release.catalogue = s.newServedCatalogue(m.Schema)
 	// For a recommender, load the customers' past items. Do this as late as possible. If a row is
 	// stored between now and the moment when serving starts, they must be updated again.
 	release.histories = s.newHistories(m)

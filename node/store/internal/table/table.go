@@ -20,10 +20,10 @@ type (
 // Table is one table of a node. It is safe for concurrent use.
 type Table struct {
 	*engineDB
-	policy      *Policy
-	rowCounts   rowCounts
-	straddling  straddlingCache
-	waiting     atomic.Pointer[waitingCount]
+	policy     *Policy
+	rowCounts  rowCounts
+	straddling straddlingCache
+	waiting    atomic.Pointer[waitingCount]
 	// refusal records the most recent file that an import rejected. It is kept in memory, so that
 	// the rejection can be reported even if the import log could not be saved.
 	refusal atomic.Pointer[importlog.Refusal]

@@ -24,6 +24,6 @@ type Command struct {
 	Backup   backupCommand       `cmd:"" help:"Back up the store to an encrypted file."`
 	Restore  restoreCommand      `cmd:"" help:"Restore tables from a backup."`
 
-	Catalogue catalogueCommand `cmd:"" help:"Import the titles, attributes and availability of a table's items."`
+	Catalogue   catalogueCommand   `cmd:"" help:"Import the titles, attributes and availability of a table's items."`
 	Unavailable unavailableCommand `cmd:"" help:"List or change the items that recommenders must not offer."`
 }

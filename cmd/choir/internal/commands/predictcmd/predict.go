@@ -41,10 +41,10 @@ type Command struct {
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
 	OnlyNew    bool     `help:"Omit the items that the customer has bought, or that the session has seen." group:"Recommendations:"`
-	Only []string `help:"Recommend only items with this value in the node's catalogue. Repeat the flag for alternatives, or for other attributes." sep:"none" placeholder:"ATTRIBUTE=VALUE" group:"Recommendations:"`
-	Not []string `help:"Omit the items with this value in the node's catalogue. The flag may be repeated." sep:"none" placeholder:"ATTRIBUTE=VALUE" group:"Recommendations:"`
-	Titles bool `help:"Also give the items' titles, from the node's catalogue." group:"Recommendations:"`
-	Baseline bool `help:"Give the baseline's list instead of the model's, as for an A/B test." group:"Recommendations:"`
+	Only       []string `help:"Recommend only items with this value in the node's catalogue. Repeat the flag for alternatives, or for other attributes." sep:"none" placeholder:"ATTRIBUTE=VALUE" group:"Recommendations:"`
+	Not        []string `help:"Omit the items with this value in the node's catalogue. The flag may be repeated." sep:"none" placeholder:"ATTRIBUTE=VALUE" group:"Recommendations:"`
+	Titles     bool     `help:"Also give the items' titles, from the node's catalogue." group:"Recommendations:"`
+	Baseline   bool     `help:"Give the baseline's list instead of the model's, as for an A/B test." group:"Recommendations:"`
 	Target     string   `help:"For an event log: predict the next view (the default) or the purchase." enum:"view,purchase," default:"" placeholder:"view|purchase" group:"Recommendations:"`
 	Rerank     []string `help:"For an event log: reorder these search results, given in the search engine's order. All are returned." placeholder:"ITEM" group:"Recommendations:"`
 	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
