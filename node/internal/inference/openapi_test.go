@@ -249,8 +249,11 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 		case strings.HasSuffix(path, "/skew"):
 			c.body = string(scoring.EncodeRequest(scoring.Request{Model: s.models()["toy"].digest},
 				[]schemas.Row{{30, 100, 1, 1}}))
-		case strings.HasSuffix(path, "/unavailable"):
+		case strings.HasSuffix(path, "/unavailable"), strings.HasSuffix(path, "/catalogue"):
 			c.body = `{"add":["a"]}`
+			if strings.HasSuffix(path, "/catalogue") {
+				c.body = `{"id":"a","title":"Apple"}`
+			}
 			if name != "unseen" { // that case keeps the table without items
 				useItemTable(t, s)
 			}

@@ -128,6 +128,7 @@ func TestThePredictionTokenOnlyPredicts(t *testing.T) {
 	for route, predicts := range map[string]bool{
 		"POST " + inferPath: true, "GET /v2/models/toy": true, "GET /v2/models/toy/forecast": true,
 		"POST /v2/models/toy/feedback": false, "POST /v2/tables/toy/rows": false,
+		"GET /v2/tables/toy/catalogue": false, "POST /v2/tables/toy/catalogue": false,
 		"GET /v2/tables/toy/unavailable": false, "POST /v2/tables/toy/unavailable": false,
 	} {
 		method, path, _ := strings.Cut(route, " ")

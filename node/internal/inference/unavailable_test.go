@@ -43,7 +43,7 @@ func TestUnavailableItemsAreNotRecommended(t *testing.T) {
 func TestSequenceModelsOmitUnavailableItems(t *testing.T) {
 	s := &basketShop{Server: shopServer(t), t: t}
 	s.wantBest("history=a", "", "b")
-	_, err := s.deps.Store.ChangeUnavailable(t.Context(),
+	_, err := s.deps.Store.Catalogue().ChangeUnavailable(t.Context(),
 		unavailable.Change{Add: []unavailable.Name{"b", "unknown"}})
 	s.must(err)
 	if got := s.offer("history=a", `"exclude":"c e"`); len(got.items) != 1 || got.warnings != "" {

@@ -72,6 +72,9 @@ func (c *catalogueCommand) Run(ctx context.Context, t *cli.Terminal) (err error)
 	if err != nil {
 		return err
 	}
+	if c.Clear && c.RequireChosenNode() != nil {
+		return usererr.Usage("--clear needs a shop", "add --node NAME")
+	}
 	h, done, err := c.OpenData(ctx, t)
 	if err != nil {
 		return err
