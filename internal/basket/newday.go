@@ -75,5 +75,5 @@ func (p *popularity) scale(factor float64) {
 		p.weights[item] *= factor
 	}
 	p.total *= factor
-	p.changes = nil // all items have changed
+	p.scalings++
 }

@@ -15,7 +15,8 @@ type popularity struct {
 
 	unlisted []support // of the items that the release lacks, by their ids minus Items.released
 	// changes lists the items whose counts have changed. It is nil until shelves follow it.
-	changes *journal.Journal
+	changes  *journal.Journal
+	scalings int // how often all weights were scaled, which `changes` omits
 }
 
 func (p *popularity) grow(items int) {

@@ -66,7 +66,7 @@ func (r *Recommender) Catalogue() *catalogue.Index { return r.catalogue }
 // Settle does the work that changes to the log or the catalogue would leave to the next request.
 func (r *Recommender) Settle() {
 	r.Log.settle()
-	r.served.update()
+	r.signals.begin(r.served, nil) // this also frees the shelves of an evaluation
 }
 
 // Finder extends the index of the release's items by those of the catalogue, and by those of the log

@@ -29,6 +29,9 @@ type bound struct {
 	first  int32 // the item that wins ties
 }
 
+// limit returns a score that no item within a bound exceeds.
+func (b blend) limit(within bound) float32 { return b.of(within.local, within.shared) }
+
 // shelf finds the most popular items of a set for any blend, by branch and bound in a binary tree.
 // The items are sorted by their federated popularity, which never changes. Items of one subtree are
 // thus alike in that, and its bound is tight.
@@ -128,12 +131,12 @@ type search struct {
 // search passes each item of a subtree to q.found that the ranking would accept at that moment.
 func (f *shelf) search(q *search, node int) {
 	b := f.bounds[node]
-	if b.first == 0 || b.first >= q.below || !q.best.accepts(b.first, q.of(b.local, b.shared)) {
+	if b.first == 0 || b.first >= q.below || !q.best.accepts(b.first, q.limit(b)) {
 		return
 	}
 	if node < len(f.bounds)/2 {
 		better := 2 * node
-		if l, r := f.bounds[better], f.bounds[better+1]; q.of(r.local, r.shared) > q.of(l.local, l.shared) {
+		if q.limit(f.bounds[better+1]) > q.limit(f.bounds[better]) {
 			better++
 		}
 		f.search(q, better)

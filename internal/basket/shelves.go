@@ -10,16 +10,16 @@ import (
 const minKeptShelf = 32
 
 // shelves finds popular items without reading all. It has one shelf with all items of the log, and
-// one for each value of an attribute that a filter has required. It follows the changes to the
-// popularity and the catalogue.
+// one for each value of an attribute. It follows the changes to the popularity and the catalogue.
 type shelves struct {
 	model      Model
 	assortment *assortment
 	recent     *popularity
 
-	all     *shelf // nil if all shelves must be built again
-	byValue map[catalogue.Value]*shelf
-	read    journal.Position // of recent.changes
+	all      *shelf // nil if all shelves must be built again
+	byValue  map[catalogue.Value]*shelf
+	read     journal.Position // of recent.changes
+	scalings int              // of `recent`, when the bounds were computed
 }
 
 // update must be called after the log or the catalogue has changed.
@@ -37,15 +37,30 @@ func (s *shelves) update() {
 	for _, item := range items {
 		s.updateItem(item)
 	}
-	if s.all != nil {
-		return
+	switch {
+	case s.all == nil:
+		s.build()
+	case s.scalings != s.recent.scalings:
+		s.all.build()
+		for _, f := range s.byValue {
+			f.build()
+		}
 	}
+	s.scalings = s.recent.scalings
+}
+
+func (s *shelves) build() {
 	all := make([]int32, s.assortment.items.Len())
 	for i := range all {
 		all[i] = int32(i)
 	}
 	s.all = newShelf(s, all[max(s.assortment.items.first, 1):])
 	s.byValue = map[catalogue.Value]*shelf{}
+	for v := range catalogue.Value(s.assortment.index.ValueCount()) {
+		if len(s.assortment.index.With(v+1)) >= minKeptShelf {
+			s.of(v + 1)
+		}
+	}
 }
 
 // updateItem leaves an item on the shelves of values that it has lost, because the filter rejects it.

@@ -9,7 +9,7 @@ import (
 func offers(r *Recommender, q Query, name string) bool {
 	q.K = r.Log.Items.Len()
 	items, _ := r.Recommend(q)
-	return slices.ContainsFunc(items, func(item int32) bool { return r.Log.Items.Name(item) == name })
+	return slices.ContainsFunc(items, func(item int32) bool { return r.Name(item) == name })
 }
 
 func TestUnlistedItemNeedsThreeCustomers(t *testing.T) {

@@ -120,6 +120,9 @@ func (a *attributes) bytes() int64 {
 	return n
 }
 
+// ValueCount returns the largest Value.
+func (x *Index) ValueCount() int { return x.attributes.values.Len() - 1 }
+
 // Values yields the values of all attributes of an item.
 func (x *Index) Values(slot Slot, yield func(Value)) {
 	for attribute := range x.attributes.names {

@@ -5,7 +5,7 @@
 //	x.Put(catalogue.Item{ID: "v1", Title: "Glass vase", Attributes: attributes})
 //	filter, err := x.Filter([]catalogue.Condition{{Attribute: "category", Values: vases}})
 //
-// The package knows nothing about events or storage. An item takes about 130 bytes.
+// The package knows nothing about events or storage. An item takes about 140 bytes.
 package catalogue
 
 import (
