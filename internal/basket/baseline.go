@@ -23,8 +23,8 @@ func (r *Recommender) ownBaseline(shared bool) Weights {
 	return w
 }
 
-// baseline returns the weights of the baseline that was stronger on the held-out rows. Like a report,
-// it uses popularity for the items that go with given ones.
+// baseline returns the weights of the baseline that was stronger on the held-out rows. Like a
+// report, it uses popularity for the items that go with given ones.
 func (r *Recommender) baseline(q Query) Weights {
 	shared := r.sharedBaseline
 	popular := r.popularWins || len(q.With) > 0

@@ -3,8 +3,8 @@ package basket
 // candidate holds the signals of an item that a request is concerned with.
 type candidate struct {
 	item int32
-	// `bought` is positive for exactly the customer's items. It and `own` are shares, whereas `related`
-	// must be multiplied by signals.relatedScale.
+	// `bought` is positive for exactly the customer's items. It and `own` are shares, whereas
+	// `related` must be multiplied by signals.relatedScale.
 	bought, own, related float32
 	shared               float32 // see Model.popularity
 	score                float32 // the result of signals.mix
@@ -13,7 +13,8 @@ type candidate struct {
 	visible              bool    // the item may be shown to the customer; set by signals.mix
 }
 
-// candidates holds the few items that one request scores. It is cleared in proportion to their number.
+// candidates holds the few items that one request scores. It is cleared in proportion to their
+// number.
 type candidates struct {
 	list []candidate
 	// These hold positions in `list` plus one, for the log's ids and for the catalogue's.

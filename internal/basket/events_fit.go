@@ -166,8 +166,8 @@ func (s *eventSignals) score(w *eventWeights, local bool) {
 	s.exclude(s.hidden())
 }
 
-// usualTotal returns the sum of the scores. If no pairs are known, it adds the score that they would
-// have in a basket, so that popularity does not drown out the titles.
+// usualTotal returns the sum of the scores. If no pairs are known, it adds the score that they
+// would have in a basket, so that popularity does not drown out the titles.
 func (s *eventSignals) usualTotal(w *eventWeights) float64 {
 	isPair := func(v vote) bool {
 		return v.signal < seen && v.score > 0 && s.scored(v.item).visible

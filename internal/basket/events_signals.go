@@ -258,7 +258,8 @@ func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 			s.chosen[e.item] = visitors
 		}
 	})
-	kept := slices.DeleteFunc(s.votes[from:], func(v vote) bool { return !s.chosen[v.item].suffices() })
+	kept := slices.DeleteFunc(s.votes[from:],
+		func(v vote) bool { return !s.chosen[v.item].suffices() })
 	s.votes = s.votes[:from+len(kept)]
 	s.scale(from, g, weight, 1)
 	return len(kept) > 0

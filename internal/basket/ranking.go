@@ -4,8 +4,8 @@ import "math"
 
 // ranking keeps the k items with the highest scores, best first.
 type ranking struct {
-	// precedes, if not nil, orders the items of one score. Otherwise, the one that was offered first
-	// ranks higher.
+	// precedes, if not nil, orders the items of one score. Otherwise, the one that was offered
+	// first ranks higher.
 	precedes func(a, b int32) bool
 
 	k      int

@@ -25,7 +25,7 @@ type Recommender struct {
 	Pause func()
 
 	catalogue *catalogue.Index // may be nil
-	served    *shelves         // those of requests; an evaluation has its own, without the catalogue
+	served    *shelves         // an evaluation has its own, without the catalogue
 	choice
 	signals signals
 	// For an event log, `events` extends `signals`, and `fitted` replaces `choice`.
@@ -69,8 +69,8 @@ func (r *Recommender) Settle() {
 	r.signals.begin(r.served, nil) // this also frees the shelves of an evaluation
 }
 
-// Finder extends the index of the release's items by those of the catalogue, and by those of the log
-// unless `sharedOnly` is true. The result sees later changes, and needs the same lock as r.
+// Finder extends the index of the release's items by those of the catalogue, and by those of the
+// log unless `sharedOnly` is true. The result sees later changes, and needs the same lock as r.
 func (r *Recommender) Finder(released *schemas.Catalogue, sharedOnly bool) *schemas.Catalogue {
 	a := r.served.assortment
 	return schemas.ExtendCatalogue(released, max(a.items.names.Longest(), a.index.LongestID()),
@@ -82,7 +82,8 @@ func (r *Recommender) Name(item int32) string { return r.served.assortment.name(
 
 // replaying returns the shelves for an evaluation with the given popularity.
 func (r *Recommender) replaying(recent *popularity) *shelves {
-	return &shelves{model: r.served.model, assortment: newAssortment(r.Log.Items, nil), recent: recent}
+	return &shelves{model: r.served.model, assortment: newAssortment(r.Log.Items, nil),
+		recent: recent}
 }
 
 // Weights returns the weights with which the next basket is predicted.
@@ -122,8 +123,8 @@ type Query struct {
 func (l *Log) Knows(customer float64) bool { return l.receipts || len(l.history(customer)) > 0 }
 
 // Recommend returns up to q.K items, best first, and their shares of the scores. The total covers
-// all items that q.Exclude, q.Candidates and the customer's history leave, even if they are filtered
-// out or unavailable. See Recommender.Name for the items' names.
+// all items that q.Exclude, q.Candidates and the customer's history leave, even if they are
+// filtered out or unavailable. See Recommender.Name for the items' names.
 func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 	s := &r.signals
 	r.score(&q)

@@ -69,8 +69,8 @@ func (s *signals) exclude(items ...int32) {
 	}
 }
 
-// total returns the sum of the scores of all items that are not excluded. It includes the popularity
-// of items that may not be shown, because no request could afford to find those.
+// total returns the sum of the scores of all items that are not excluded. It includes the
+// popularity of items that may not be shown, because no request could afford to find those.
 func (s *signals) total() float64 {
 	total := s.blend.local*s.recent.total + float64(s.blend.shared)*s.allShares
 	for i := range s.candidates.list {

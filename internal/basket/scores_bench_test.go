@@ -70,7 +70,8 @@ func liveMiB() float64 {
 }
 
 func newMarket(b *testing.B, events bool, items, sold int) *market {
-	m := &market{rng: rand.New(rand.NewPCG(1, 0)), items: items, sold: sold, visitors: sold * 10 / 8}
+	m := &market{rng: rand.New(rand.NewPCG(1, 0)), items: items, sold: sold,
+		visitors: sold * 10 / 8}
 	m.table = m.schema(b, events, sold)
 	release := m.schema(b, events, min(sold, MaxItems-1))
 	heap, start := liveMiB(), time.Now()

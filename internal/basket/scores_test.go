@@ -25,7 +25,8 @@ func productsOf(r *Recommender) products {
 }
 
 func (p products) put(id, title string, categories ...string) {
-	p.set(catalogue.Item{ID: id, Title: title, Attributes: map[string][]string{"category": categories}})
+	p.set(catalogue.Item{ID: id, Title: title,
+		Attributes: map[string][]string{"category": categories}})
 }
 
 func (p products) set(item catalogue.Item) {
@@ -42,7 +43,8 @@ func (p products) change(rng *rand.Rand, items int) {
 	}
 	p.set(catalogue.Item{ID: id, Title: fmt.Sprint("w", rng.IntN(30), " w", rng.IntN(30)),
 		Unavailable: rng.IntN(5) == 0,
-		Attributes:  map[string][]string{"category": someValues(rng, 4), "brand": someValues(rng, 60)}})
+		Attributes: map[string][]string{
+			"category": someValues(rng, 4), "brand": someValues(rng, 60)}})
 }
 
 func someValues(rng *rand.Rand, of int) (values []string) {
@@ -94,8 +96,8 @@ func recommended(r *Recommender, q Query) (names []string, shares []float64) {
 	return names, shares
 }
 
-// scoreAll scores every item of the log and the catalogue, and sorts those that may be shown. It also
-// returns the total that Recommend divides by.
+// scoreAll scores every item of the log and the catalogue, and sorts those that may be shown. It
+// also returns the total that Recommend divides by.
 func scoreAll(r *Recommender, q Query, p products, conditions []catalogue.Condition) (
 	all []candidate, total float64,
 ) {
@@ -167,7 +169,8 @@ func TestListsEqualExhaustiveScoring(t *testing.T) {
 				item := float64(1 + rng.IntN(1+rng.IntN(500)))
 				row := sale{customer: visitor, day: float64(120 + step/100), item: item}.row()
 				if table == events {
-					row = action{session: visitor, second: float64(200_000 + 800*step), item: item}.row()
+					row = action{session: visitor, second: float64(200_000 + 800*step),
+						item: item}.row()
 				}
 				if changes < 100 {
 					l.Add(table, row, Train)
@@ -187,12 +190,14 @@ func TestListsEqualExhaustiveScoring(t *testing.T) {
 			}
 			q := Query{Customer: visitor, Session: visitor, K: []int{1, 10, 10, 900}[rng.IntN(4)],
 				With: some(rng.IntN(3)), Exclude: some(rng.IntN(20)), OnlyNew: rng.IntN(3) == 0,
-				SharedOnly: rng.IntN(3) == 0, Baseline: rng.IntN(5) == 0, Purchase: rng.IntN(4) == 0}
+				SharedOnly: rng.IntN(3) == 0, Baseline: rng.IntN(5) == 0,
+				Purchase: rng.IntN(4) == 0}
 			if rng.IntN(8) == 0 {
 				q.Candidates = some(60)
 			}
-			all := []catalogue.Condition{only("category", someValues(rng, 4)...), not("category", "1"),
-				only("brand", someValues(rng, 60)...), not("brand", someValues(rng, 60)...)}
+			all := []catalogue.Condition{only("category", someValues(rng, 4)...),
+				not("category", "1"), only("brand", someValues(rng, 60)...),
+				not("brand", someValues(rng, 60)...)}
 			checkAgainstAll(t, r, q, p,
 				slices.DeleteFunc(all, func(catalogue.Condition) bool { return rng.IntN(3) > 0 }))
 		}
@@ -207,10 +212,12 @@ func bothKinds(t *testing.T) map[*Recommender]func(visitor float64) {
 	events := eventsOf(eventSchema(t, 200), browse(1, 1, 500))
 	return map[*Recommender]func(float64){
 		tuned(Fit(purchases), purchases): func(visitor float64) {
-			purchases.Add(purchaseSchema(t, 201), sale{customer: visitor, day: 120, item: 201}.row(), Train)
+			row := sale{customer: visitor, day: 120, item: 201}.row()
+			purchases.Add(purchaseSchema(t, 201), row, Train)
 		},
 		tuned(Fit(events), events): func(visitor float64) {
-			events.Add(eventSchema(t, 201), action{session: visitor, second: 5e5, item: 201}.row(), Train)
+			row := action{session: visitor, second: 5e5, item: 201}.row()
+			events.Add(eventSchema(t, 201), row, Train)
 		},
 	}
 }
@@ -229,7 +236,8 @@ func TestNewProductIsRecommendedByItsTitle(t *testing.T) {
 			q := Query{Customer: math.NaN(), With: idsOf(r, given), K: 300}
 			names, shares := recommended(r, q)
 			at := slices.Index(names, want)
-			if given == "花瓶1" && at != 0 || given == "i1" && math.Abs(shares[at]-titleShare) > .005 {
+			if given == "花瓶1" && at != 0 ||
+				given == "i1" && math.Abs(shares[at]-titleShare) > .005 {
 				t.Errorf("with %s, %s has rank %d and share %v", given, want, at, shares[at])
 			}
 			if other := shares[slices.Index(names, "lamp")]; other != 0 {
@@ -252,7 +260,8 @@ func TestCatalogueReplacesSupportButNotPersonalisation(t *testing.T) {
 		similar.With = idsOf(r, "a")
 		before := fmt.Sprint(recommended(r, shared)) + fmt.Sprint(recommended(r, similar))
 		add(9000)
-		if names, shares := recommended(r, q); len(names) != 3 || names[0] != "i201" || shares[0] <= 0 {
+		names, shares := recommended(r, q)
+		if len(names) != 3 || names[0] != "i201" || shares[0] <= 0 {
 			t.Errorf("after one row of a listed item: %v %v", names, shares)
 		}
 		after := fmt.Sprint(recommended(r, shared)) + fmt.Sprint(recommended(r, similar))
@@ -328,14 +337,14 @@ func TestBaselineIsTheStrongerOneOfTheReport(t *testing.T) {
 	next, _ := r.Recommend(q)
 	q.Purchase = true
 	bought, _ := r.Recommend(q)
-	// These visitors buy what they have viewed, but never return to an item.
+	// These visitors buy what they have viewed, so the recently viewed items beat popularity.
 	if !slices.Equal(bought[:2], []int32{20, 10}) || slices.Contains(next, 20) {
 		t.Errorf("the baselines are %v for the purchase and %v for the next view", bought, next)
 	}
 	for _, a := range views(600, 10, 20, float64(next[2]))[2:] {
 		l.Add(l.events.schema, a.row(), Test)
 	}
-	if o := r.Test(1)[0]; max(o.Popular, o.BuyAgain) != discounts[2] {
+	if o := r.Test(1)[0]; o.BuyAgain != discounts[2] {
 		t.Errorf("the third item of the baseline has the outcome %+v", o)
 	}
 }

@@ -39,7 +39,8 @@ type shelf struct {
 	*shelves
 	items []int32
 	later map[int32]int // the positions of the items that were added after sorting
-	// bounds has the root at 1, and the children of node n at 2n and 2n+1. The second half is leaves.
+	// bounds has the root at 1, and the children of node n at 2n and 2n+1. The second half is
+	// leaves.
 	bounds []bound
 }
 

@@ -63,7 +63,8 @@ func (s *shelves) build() {
 	}
 }
 
-// updateItem leaves an item on the shelves of values that it has lost, because the filter rejects it.
+// updateItem leaves an item on the shelves of values that it has lost, because the filter rejects
+// it.
 func (s *shelves) updateItem(item int32) {
 	if s.all == nil {
 		return
@@ -83,7 +84,8 @@ func (s *shelves) offers(item int32) bool {
 	if item < a.items.first || !a.index.Available(a.slots[item]) {
 		return false
 	}
-	return item < a.items.released || s.recent.baskets[item] > 0 && (a.lists(item) || s.supports(item))
+	return item < a.items.released ||
+		s.recent.baskets[item] > 0 && (a.lists(item) || s.supports(item))
 }
 
 // supports reports whether enough visitors had an item that the release lacks to show it to others.

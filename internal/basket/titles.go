@@ -3,15 +3,16 @@ package basket
 import "choir.example/internal/basket/catalogue"
 
 const (
-	// titleShare is the share of the scores that new items get for their titles. It is fixed, because
-	// a log has no events to fit it on. Larger shares, and shares for all items, lowered NDCG.
+	// titleShare is the share of the scores that new items get for their titles. It is fixed,
+	// because a log has no events to fit it on. Larger shares, and shares for all items, lowered
+	// NDCG.
 	titleShare = .03
 	// maxTitles is the number of a request's last items whose titles are read.
 	maxTitles = 3
 )
 
-// scoreTitles divides a score among the new items whose titles resemble those of the given items, by
-// their cubed cosines. It must follow mix and the exclusions.
+// scoreTitles divides a score among the new items whose titles resemble those of the given items,
+// by their cubed cosines. It must follow mix and the exclusions.
 //
 // An item is new if the model has no customers for it. That does not depend on the node's rows, so
 // the signal reveals none.

@@ -15,18 +15,19 @@ type Condition struct {
 	Not       bool
 }
 
-// Filter selects the items that meet all of some conditions. An item that the catalogue lacks has no
-// values. A Filter is immutable, and stays valid when the catalogue changes or is replaced.
+// Filter selects the items that meet all of some conditions. An item that the catalogue lacks has
+// no values. A Filter is immutable, and stays valid when the catalogue changes or is replaced.
 type Filter struct{ conditions []Condition }
 
-// Filter returns the filter for some conditions, which it retains. An unknown attribute is an error,
-// whereas an unknown value matches no item.
+// Filter returns the filter for some conditions, which it retains. An unknown attribute is an
+// error, whereas an unknown value matches no item.
 func (x *Index) Filter(conditions []Condition) (*Filter, error) {
 	names := x.attributes.names
 	for _, c := range conditions {
 		switch {
 		case len(names) == 0:
-			return nil, fmt.Errorf("the catalogue has no attribute %.40q, nor any other", c.Attribute)
+			return nil, fmt.Errorf("the catalogue has no attributes to filter by, such as %.40q",
+				c.Attribute)
 		case !slices.Contains(names, c.Attribute):
 			return nil, fmt.Errorf("the catalogue has no attribute %.40q; it has %s", c.Attribute,
 				strings.Join(names, ", "))
@@ -56,7 +57,8 @@ func (x *Index) Matcher(f *Filter) Matcher {
 	for _, c := range f.conditions {
 		t := test{attribute: slices.Index(x.attributes.names, c.Attribute), not: c.Not}
 		for _, text := range c.Values {
-			if v := x.attributes.values.Find(valueKey(t.attribute, schemas.ItemName(text))); v != 0 {
+			v := x.attributes.values.Find(valueKey(t.attribute, schemas.ItemName(text)))
+			if v != 0 {
 				t.values = append(t.values, v)
 			}
 		}
@@ -89,8 +91,8 @@ func (t *test) finds(a *attributes, slot Slot) bool {
 	return false
 }
 
-// Narrowest returns the values of the positive condition that the fewest items meet. Every item that
-// passes has one of them. ok is false if there is no such condition.
+// Narrowest returns the values of the positive condition that the fewest items meet. Every item
+// that passes has one of them. ok is false if there is no such condition.
 func (m *Matcher) Narrowest() (values []Value, ok bool) {
 	fewest := 0
 	for _, t := range m.tests {
@@ -107,7 +109,8 @@ func (m *Matcher) Narrowest() (values []Value, ok bool) {
 	return values, ok
 }
 
-// All yields the catalogue's items that pass, those that were added last first. It may repeat items.
+// All yields the catalogue's items that pass, those that were added last first. It may repeat
+// items.
 func (m *Matcher) All(yield func(Slot) bool) {
 	x := m.index
 	values, narrowed := m.Narrowest()

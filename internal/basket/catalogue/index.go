@@ -101,7 +101,8 @@ func (x *Index) set(slot Slot, item Item, next state) {
 // Len returns the number of items.
 func (x *Index) Len() int { return x.listed }
 
-// Bytes returns about how much memory the index, which may be nil, occupies. It takes constant time.
+// Bytes returns about how much memory the index, which may be nil, occupies. It takes constant
+// time.
 func (x *Index) Bytes() int64 {
 	if x == nil {
 		return 0

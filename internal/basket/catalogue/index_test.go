@@ -16,8 +16,9 @@ func TestIndexEqualsAMapAfterManyChanges(t *testing.T) {
 	x, want := New([]string{"tag"}), map[string]Item{}
 	for range 20_000 {
 		item := Item{ID: fmt.Sprint(rng.IntN(300)), Unavailable: rng.IntN(4) == 0,
-			Title:      strings.Repeat(fmt.Sprint("w", rng.IntN(9), " "), rng.IntN(100)),
-			Attributes: map[string][]string{"tag": {fmt.Sprint(rng.IntN(5)), fmt.Sprint(rng.IntN(5))}}}
+			Title: strings.Repeat(fmt.Sprint("w", rng.IntN(9), " "), rng.IntN(100)),
+			Attributes: map[string][]string{
+				"tag": {fmt.Sprint(rng.IntN(5)), fmt.Sprint(rng.IntN(5))}}}
 		x.Put(item)
 		want[item.ID] = item
 		if rng.IntN(5) == 0 {
@@ -25,14 +26,16 @@ func TestIndexEqualsAMapAfterManyChanges(t *testing.T) {
 			delete(want, item.ID)
 		}
 	}
-	filter, _ := x.Filter([]Condition{{"tag", []string{"1", "2", "9"}, false}, {"tag", []string{"3"}, true}})
+	filter, _ := x.Filter([]Condition{{"tag", []string{"1", "2", "9"}, false},
+		{"tag", []string{"3"}, true}})
 	m := x.Matcher(filter)
 	found := slices.Collect(m.All)
 	for n := range 301 {
 		id := fmt.Sprint(n)
 		item, listed := want[id]
 		tags := strings.Join(item.Attributes["tag"], "")
-		passes := !item.Unavailable && strings.ContainsAny(tags, "12") && !strings.Contains(tags, "3")
+		passes := !item.Unavailable && strings.ContainsAny(tags, "12") &&
+			!strings.Contains(tags, "3")
 		title, ok := x.Title(id)
 		if ok != listed || title != item.Title || x.Unavailable(id) != item.Unavailable ||
 			m.Passes(x.Slot(id)) != passes || slices.Contains(found, x.Slot(id)) != passes {
@@ -74,7 +77,8 @@ func TestSimilarFindsAnOldItemByARareWord(t *testing.T) {
 		x.Put(Item{ID: fmt.Sprint(n), Title: "glass vase"})
 	}
 	x.Put(Item{ID: "given", Title: "Murano glass vase"})
-	if got := x.Similar(x.Slot("given"), all); len(got) != maxMatches || x.ID(got[0].Slot) != "old" {
+	got := x.Similar(x.Slot("given"), all)
+	if len(got) != maxMatches || x.ID(got[0].Slot) != "old" {
 		t.Errorf("the matches are %v", got)
 	}
 }

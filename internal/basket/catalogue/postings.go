@@ -1,7 +1,7 @@
 package catalogue
 
-// posting locates the slots that have some word or value. Many have only one, such as a model number,
-// so that one is stored in place.
+// posting locates the slots that have some word or value. Many have only one, such as a model
+// number, so that one is stored in place.
 type posting struct {
 	items int32 // the number of items that have the word or value now
 	list  int32 // 0 for no slot, a slot if positive, and otherwise ^index in postings.lists

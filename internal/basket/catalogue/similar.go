@@ -41,7 +41,8 @@ func (x *Index) Similar(to Slot, accept func(Slot) bool) []Match {
 	for i := range matches {
 		var dot, other float32
 		for _, w := range x.titles.words(buffer[:0], matches[i].Slot) {
-			if at := slices.IndexFunc(words, func(v weighted) bool { return v.word == w }); at >= 0 {
+			at := slices.IndexFunc(words, func(v weighted) bool { return v.word == w })
+			if at >= 0 {
 				dot += words[at].weight
 			} else {
 				other += x.weigh(w).weight
@@ -59,8 +60,8 @@ func (x *Index) weigh(w word) weighted {
 	return weighted{w, p, float32(idf * idf)}
 }
 
-// shortlist returns the items that have the largest weight of the given words, as far as their lists
-// are read. The words must be sorted, rarest first. In the result, Cosine holds that weight.
+// shortlist returns the items that have the largest weight of the given words, as far as their
+// lists are read. The words must be sorted, rarest first. In the result, Cosine holds that weight.
 func (x *Index) shortlist(words []weighted, accept func(Slot) bool) []Match {
 	var buffer [maxRead]uint64
 	found := buffer[:0] // slots in the upper half, and positions in `words` in the lower one

@@ -22,8 +22,8 @@ type word uint32
 
 // titles holds the title of each item, and the items of each word.
 type titles struct {
-	// A record consists of the title's length as a varint, the title, the number of its distinct words
-	// in one byte, and those words in increasing order.
+	// A record consists of the title's length as a varint, the title, the number of its distinct
+	// words in one byte, and those words in increasing order.
 	pages     [][]byte
 	places    []place // by slot; the zero value locates an empty title
 	allocated int64   // the bytes of all pages but the last

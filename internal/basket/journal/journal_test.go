@@ -17,7 +17,8 @@ func TestReaderGetsEveryChangeOrIsTold(t *testing.T) {
 			j.Add(id)
 			want = append(want, id)
 		}
-		if got, complete := j.Read(&p); complete != (n <= kept) || complete && !slices.Equal(got, want) {
+		got, complete := j.Read(&p)
+		if complete != (n <= kept) || complete && !slices.Equal(got, want) {
 			t.Errorf("of %d changes, read %d; complete: %t", n, len(got), complete)
 		}
 	}

@@ -81,8 +81,8 @@ func FindEach(c *Catalogue, items any) (names []string, ids []int32, err error) 
 // ItemName returns the form in which an item's name is compared.
 func ItemName(spelled string) string { return Composed(strings.TrimSpace(spelled)) }
 
-// ExtendCatalogue returns a catalogue with further items. `find` returns the id of any item, including
-// those of c, or 0 for an unknown name. No name has more than `longest` bytes.
+// ExtendCatalogue returns a catalogue with further items. `find` returns the id of any item,
+// including those of c, or 0 for an unknown name. No name has more than `longest` bytes.
 func ExtendCatalogue(c *Catalogue, longest int, find func(name string) int32) *Catalogue {
 	next := *c
 	next.more = find

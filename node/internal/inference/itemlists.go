@@ -40,7 +40,8 @@ func (r *release) readItemLists(
 			if r.predictor.UnseenHandler(w) == nil {
 				return nil, fmt.Errorf("row %d: input %s: %s", i+1, in.itemList, why)
 			}
-			if r.histories == nil || r.histories.baskets == nil { // otherwise, see purchases.addList
+			// A basket recommender may know the items after all; see purchases.addList.
+			if r.histories == nil || r.histories.baskets == nil {
 				w.Add(in.itemList, i, why, "skipped")
 			}
 		}
