@@ -161,7 +161,8 @@ func (r *Recommender) begin(q *Query) (local bool) {
 
 // score computes the scores of a request, with its exclusions.
 func (r *Recommender) score(q *Query) {
-	if local := r.begin(q); r.events != nil {
+	local := r.begin(q)
+	if r.events != nil {
 		r.scoreEvents(*q, local)
 	} else {
 		r.scoreBasket(*q, local)
