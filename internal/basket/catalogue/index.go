@@ -5,7 +5,7 @@
 //	x.Put(catalogue.Item{ID: "v1", Title: "Glass vase", Attributes: attributes})
 //	filter, err := x.Filter([]catalogue.Condition{{Attribute: "category", Values: vases}})
 //
-// The package knows nothing about events or storage. An item takes about 130 bytes.
+// The package knows nothing about events or storage. An item takes about 140 bytes.
 package catalogue
 
 import (
@@ -101,7 +101,8 @@ func (x *Index) set(slot Slot, item Item, next state) {
 // Len returns the number of items.
 func (x *Index) Len() int { return x.listed }
 
-// Bytes returns about how much memory the index, which may be nil, occupies. It takes constant time.
+// Bytes returns about how much memory the index, which may be nil, occupies. It takes constant
+// time.
 func (x *Index) Bytes() int64 {
 	if x == nil {
 		return 0
