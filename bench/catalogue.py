@@ -86,12 +86,13 @@ def serve(client: Client, rows: Iterator[list[str]]) -> Medians:
     """Posts events, and after each requests a list with every filter. Every tenth also changes a product."""
     times: dict[str, list[float]] = {name: [] for name in FILTERS}
     changes = []
+    rng = random.Random(0)
     for i, row in enumerate(itertools.islice(rows, REQUESTS)):
         client.post("tables/events/rows", dict(zip(COLUMNS, row, strict=True)))
         if i % 10 == 0:
             changes.append(client.post("tables/events/catalogue", {"sku": row[4], "title": f"new {i}"})[1])
         session = {"name": "session", "datatype": "BYTES", "shape": [1], "data": [row[1]]}
-        for name, parameters in FILTERS.items():
+        for name, parameters in rng.sample(list(FILTERS.items()), len(FILTERS)):  # the first is slower
             reply, took = client.post("models/shop/infer", {"inputs": [session], "parameters": parameters})
             if "" in reply["outputs"][0]["data"]:
                 sys.exit(f"{name}: the list is not full")

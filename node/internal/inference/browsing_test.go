@@ -92,7 +92,7 @@ func TestRerankReturnsEveryCandidate(t *testing.T) {
 	s.wantOrder("history=i4", `"rerank":[]`)
 	s.post("unavailable", `{"set":["i5","gone"]}`)
 	const hits = `"rerank":"gone old i5 new i9","exclude":"old"`
-	s.wantOrder("history=i4", hits, "new", "i9", "i5", "gone", "old")
+	s.wantOrder("history=i4", hits, "new", "i9", "gone", "i5", "old")
 	if got := s.offer("history=i4", hits).scores; got["gone"]+got["old"]+got["i5"] != 0 {
 		t.Errorf("omitted items have scores: %v", got)
 	}

@@ -27,11 +27,11 @@ type servedCatalogue struct {
 
 // newServedCatalogue returns nil unless the release recommends items. It loads the catalogue
 // immediately, so that no request has to wait.
-func (s *Server) newServedCatalogue(schema *schemas.Schema) *servedCatalogue {
-	if schema == nil || schema.LabelColumn().Kind != schemas.ID {
+func (s *Server) newServedCatalogue(r *release) *servedCatalogue {
+	if r.predictor.Catalogue() == nil {
 		return nil
 	}
-	c := &servedCatalogue{deps: &s.deps, schema: schema}
+	c := &servedCatalogue{deps: &s.deps, schema: r.model.Schema}
 	_ = c.load() // the next request reports any error
 	return c
 }

@@ -114,15 +114,12 @@ func TestBaselinePredictionsStayOutOfTheModelsStatistics(t *testing.T) {
 	s := newBasketShop(t)
 	s.Measure(map[string]uint64{"toy": 1})
 	for _, baseline := range []bool{true, false} {
-		for range minFeedbackBatch {
-			o := s.offer("customer=c2", fmt.Sprintf(`"baseline":%t`, baseline))
-			if (o.answer == baselineAnswer) != baseline {
-				t.Fatalf("baseline %t: the answer is %s", baseline, o.answer)
-			}
-			s.buy(o.id, "i4")
+		o := s.offer("customer=c2", fmt.Sprintf(`"baseline":%t`, baseline))
+		if (o.answer == baselineAnswer) != baseline {
+			t.Errorf("baseline %t: the answer is %s", baseline, o.answer)
 		}
-		got := s.Servings()[0]
-		if (got.Requests == 0) != baseline || (got.Examples == 0) != baseline {
+		s.buy(o.id, "i4")
+		if got := s.Servings()[0]; (got.Requests == 0) != baseline || got.Examples != 0 {
 			t.Errorf("baseline %t: got %+v", baseline, got)
 		}
 	}

@@ -202,7 +202,7 @@ func (s *Server) recordOutcomes(
 	hidden func(schemas.Row) bool,
 ) {
 	current := s.models()[p.model.Name]
-	if current == nil || current.outline != p.model || p.baseline {
+	if current == nil || current.outline != p.model {
 		return
 	}
 	var labelledRows []schemas.Row

@@ -198,7 +198,6 @@ func (s *Server) predict(
 		return nil, newRequestError(failedOutputs, err)
 	}
 	answer.baseline = options.baseline
-	p.baseline = options.baseline
 	chosen, err := req.selectOutputs(m.outputSpecs, options.titles)
 	if err != nil {
 		return nil, newRequestError(failedOutputs, err)

@@ -39,8 +39,6 @@ type prediction struct {
 	undated []bool
 	// zoneless is true if the request gave the time of at least one row without a time zone.
 	zoneless bool
-	// baseline is true if the baseline answered. Feedback then says nothing about the model.
-	baseline bool
 
 	// `extended` is the release's schema plus the columns and values that only the node's table
 	// has. It is nil if no such schema was needed. extendedRows holds the inputs as parsed with
@@ -109,7 +107,6 @@ type predictionEntry struct {
 	rawValues int32
 
 	zoneless bool // true if the request gave a time without a time zone
-	baseline bool // see prediction.baseline
 	erased   bool // true if the inputs were overwritten because a customer was erased
 }
 
@@ -131,7 +128,7 @@ func (m *recentPredictions) add(p *prediction) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := predictionEntry{id: p.id, at: p.at.UnixNano(), model: m.retainModel(p), count: int32(p.count),
-		zoneless: p.zoneless, baseline: p.baseline}
+		zoneless: p.zoneless}
 	if len(p.rows) > 0 {
 		rows := append(slices.Clip(p.rows), p.extendedRows...)
 		if p.rawInputs != nil {
@@ -285,7 +282,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	}
 	r := m.ring[n%uint64(len(m.ring))]
 	p := &prediction{id: id, model: m.models[r.model].model, count: int(r.count),
-		at: time.Unix(0, r.at), zoneless: r.zoneless, baseline: r.baseline}
+		at: time.Unix(0, r.at), zoneless: r.zoneless}
 	if r.width == 0 {
 		return p
 	}

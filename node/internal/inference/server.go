@@ -360,7 +360,7 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	// The error can be ignored, because the release has passed SelfTest, which makes the same call.
 	release.predictor, _ = predictor.New(m)
 	release.outputSpecs = release.describeOutputs()
-	release.catalogue = s.newServedCatalogue(m.Schema)
+	release.catalogue = s.newServedCatalogue(release)
 	// For a recommender, load the customers' past items. Do this as late as possible. If a row is
 	// stored between now and the moment when serving starts, they must be updated again.
 	release.histories = s.newHistories(m)
