@@ -155,7 +155,8 @@ func (c *catalogueCommand) describe(ctx context.Context, t *cli.Terminal, h *nod
 }
 
 func (c *catalogueCommand) print(w io.Writer, done store.CatalogueImport) error {
-	if columns := done.Columns; !c.Clear {
+	if !c.Clear {
+		columns := done.Columns
 		fmt.Fprintf(w, "id:         %s\ntitle:      %s\navailable:  %s\nattributes: %s\n",
 			columnList(columns.ID), columnList(columns.Title), columnList(columns.Available),
 			columnList(columns.Attributes...))
