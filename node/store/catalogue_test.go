@@ -67,10 +67,12 @@ func TestFilesChangeOnlyWhatTheyState(t *testing.T) {
 		{file: "id,title,stock\n10,A,1\n20,B,0\n20,B,0\n", changes: "{2 0 0}", want: "A,B-,"},
 		{file: "id,title\n10,A\n20.0,C\n30,D\n", changes: "{1 1 0}", want: "A,C-,D"},
 		{file: `{"id":10,"available":false}`, changes: "{0 1 0}", want: "A-,C-,D"},
-		{"id,title\n10,E\n", productfile.Options{Replace: true, DryRun: true}, "{0 1 2}", "A-,C-,D"},
+		{"id,title\n10,E\n", productfile.Options{Replace: true, DryRun: true},
+			"{0 1 2}", "A-,C-,D"},
 		{"id,title\n10,E\n", productfile.Options{Replace: true}, "{0 1 2}", "E-,-,"},
 		{file: "id,title,stock\n20,F,\n10,E,2\n", changes: "{1 1 0}", want: "E,F-,"},
-		{"id,title,stock\n20,G,0\n20,H,4\n", productfile.Options{Variants: true}, "{0 1 0}", "E,G,"},
+		{"id,title,stock\n20,G,0\n20,H,4\n", productfile.Options{Variants: true},
+			"{0 1 0}", "E,G,"},
 	} {
 		if got := importProducts(t, s, step.file, step.o); got != step.changes {
 			t.Errorf("%q: got %s, want %s", step.file, got, step.changes)

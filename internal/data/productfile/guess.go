@@ -105,8 +105,8 @@ func (g *guesser) guess(header []string, sample []record) (r *roles, err error) 
 		return nil, err
 	}
 	if r.id == absent {
-		return nil, columnsError(fmt.Errorf("no column seems to hold the id; the columns are %.400s",
-			strings.Join(header, ", ")))
+		return nil, columnsError(fmt.Errorf(
+			"no column seems to hold the id; the columns are %.400s", strings.Join(header, ", ")))
 	}
 	notID := func(t test) test { return func(i int) bool { return i != r.id && t(i) } }
 	r.title, err = g.choose("title", g.given.Title, g.named(g.known.Chosen.Title),
@@ -175,7 +175,8 @@ func (g *guesser) chooseAttributes(r *roles) error {
 	}
 	for _, i := range columns {
 		name := AttributeName(g.header[i])
-		if slices.ContainsFunc(r.attributes, func(a attributeColumn) bool { return a.name == name }) {
+		isSame := func(a attributeColumn) bool { return a.name == name }
+		if slices.ContainsFunc(r.attributes, isSame) {
 			return columnsError(fmt.Errorf("several columns could hold the attribute %s", name))
 		}
 		r.attributes = append(r.attributes, attributeColumn{name, i, hasWord(name, listWords)})
@@ -189,7 +190,8 @@ func (g *guesser) chooseAttributes(r *roles) error {
 func (g *guesser) named(names ...string) test {
 	return func(column int) bool {
 		own := joined(g.header[column])
-		return own != "" && slices.ContainsFunc(names, func(n string) bool { return joined(n) == own })
+		return own != "" &&
+			slices.ContainsFunc(names, func(n string) bool { return joined(n) == own })
 	}
 }
 

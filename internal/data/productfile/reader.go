@@ -137,6 +137,11 @@ func (r *reader) skip(err error) error {
 
 // guess assigns the columns. It is repeated when a JSON object brings a new key.
 func (r *reader) guess() error {
+	for _, name := range r.src.header() {
+		if err := CheckText(name); err != nil {
+			return fmt.Errorf("%s: header: %w", r.options.Name, err)
+		}
+	}
 	next, err := r.guesser.guess(r.src.header(), r.sample)
 	if err == nil && r.roles != nil && !next.extends(r.roles) {
 		err = errors.New("later rows have other keys for the id, the title or the availability; " +

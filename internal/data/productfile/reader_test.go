@@ -41,14 +41,16 @@ func TestExportsAreUnderstoodOrRefused(t *testing.T) {
 		want         string
 	}{
 		{file: wooCommerce, want: "f: several columns could hold the id: ID, SKU"},
-		{file: wooCommerce, given: sku, want: "a+ Vase [{categories [food, drink home home > vases " +
-			"vases]}]; b- Mug [{categories []}]"},
+		{file: wooCommerce, given: sku,
+			want: "a+ Vase [{categories [food, drink home home > vases vases]}]; " +
+				"b- Mug [{categories []}]"},
 		{file: wooCommerce, saved: sku, given: Columns{Attributes: []string{None}},
 			want: "a+ Vase []; b- Mug []"},
 		{file: "Handle,Title,Vendor,Variant SKU,Variant Inventory Qty,Image Src\n" +
 			"tee,Tee,Acme,a,3,http://x/1\ntee,,,b,-1,\ntee,,,,,http://x/2\n",
 			want: "a+ Tee [{vendor [acme]}]; b- Tee [{vendor [acme]}]"},
-		{file: "id\ttitle\tavailability\tlink\na\tVase\tout_of_stock\thttp://x\n", want: "a- Vase []"},
+		{file: "id\ttitle\tavailability\tlink\na\tVase\tout_of_stock\thttp://x\n",
+			want: "a- Vase []"},
 		{file: "StockCode;Description;Status\n77.0;RED  VASE;sold out\n", want: "77- RED VASE []"},
 		{file: "id,article,sold out\n1,a,yes\n2,b,no\n", want: "a-  []; b+  []"},
 		{file: `{"id":12345678901234567890,"tags":["X, y","z"]}` + "\n" + `{"id":"b","stock":0}`,
@@ -58,10 +60,12 @@ func TestExportsAreUnderstoodOrRefused(t *testing.T) {
 		{file: "sku,stock,qty\na,1,2\n",
 			want: "f: several columns could hold the availability: stock, qty"},
 		{file: "thing,colour\na,red\n", want: "f: no column seems to hold the id"},
-		{file: "sku,name\na,x\n", given: Columns{Title: "label"}, want: `f: there is no column "label"`},
+		{file: "sku,name\na,x\n", given: Columns{Title: "label"},
+			want: `f: there is no column "label"`},
 		{file: "sku,available\na,maybe\n", want: `f:2: column available: "maybe" does not say`},
 		{file: "sku,name\n4.00638E+12,x\n", want: "f:2: column sku: a spreadsheet has rounded"},
 		{file: "sku,name\na,x\n,y\n", want: "f:3: column sku: the id is empty"},
+		{file: "sku,\xbf\xe2\xb4\xe6\na,0\n", want: "f: header: the text is not valid UTF-8"},
 		{file: "sku,name\n", want: "f has no products"},
 	} {
 		got := read(c.file, Options{Columns: c.given}, Layout{Chosen: c.saved})

@@ -132,7 +132,7 @@ type Request struct {
 	Candidates []string `json:"candidates"`
 	OnlyNew    bool     `json:"only_new,omitempty"`
 	Target     string   `json:"target,omitempty"`
-	// Only and Not hold conditions of the form attribute=value. They, Titles and Baseline need a node.
+	// Only and Not hold conditions of the form attribute=value.
 	Only     []string `json:"only,omitempty"`
 	Not      []string `json:"not,omitempty"`
 	Titles   bool     `json:"titles,omitempty"`

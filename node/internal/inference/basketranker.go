@@ -27,7 +27,8 @@ type basketRanker struct {
 // ranker returns the predictor.Ranker for rows that histories.complete has prepared. It returns nil
 // unless the model is a basket recommender.
 func (r *release) ranker(
-	ctx context.Context, rows []schemas.Row, lists []itemList, shared bool, options catalogueOptions,
+	ctx context.Context, rows []schemas.Row, lists []itemList, shared bool,
+	options catalogueOptions,
 ) predictor.Ranker {
 	h := r.histories
 	if !h.ranks() || rows == nil {

@@ -122,7 +122,8 @@ func (c *servedCatalogue) addTitles(
 	answer []task.Tensor, w *predictor.Warnings,
 ) ([]task.Tensor, error) {
 	items := answer[slices.IndexFunc(answer, func(t task.Tensor) bool { return t.Name == "items" })]
-	titles := task.Tensor{Name: titlesOutput, Width: items.Width, Texts: make([]string, items.Len())}
+	titles := task.Tensor{Name: titlesOutput, Width: items.Width,
+		Texts: make([]string, items.Len())}
 	err := c.use(func(index *catalogue.Index) error {
 		if index == nil {
 			w.AddNote("the titles are empty, because " + noCatalogue)

@@ -72,7 +72,8 @@ func TestFiltersOverGRPC(t *testing.T) {
 	shop.must(c.ask(t.Context(), t, "ModelInfer", `{"modelName":"toy","parameters":{
 		"only":{"stringParam":"[\"category=k3\"]"},"not":{"stringParam":"brand=b1"},
 		"titles":{"boolParam":true}},"inputs":[
-		{"name":"customer","datatype":"INT64","shape":[1],"contents":{"int64Contents":[7]}}]}`, &reply))
+		{"name":"customer","datatype":"INT64","shape":[1],"contents":{"int64Contents":[7]}}]}`,
+		&reply))
 	got := fmt.Sprintf("%q", reply)
 	if strings.Count(got, "Thing") != 3 || !strings.Contains(got, "Thing23") {
 		t.Errorf("got %s", got)

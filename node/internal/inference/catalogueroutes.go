@@ -24,7 +24,8 @@ func (s *Server) handleUnavailable(w http.ResponseWriter, r *http.Request) {
 		var change unavailable.Change
 		if r.Method == http.MethodPost {
 			err := s.readBody(w, r, func(body []byte) error {
-				return newRequestError(failedBody, decodeStrict(body, &change, unavailable.MaxChange))
+				err := decodeStrict(body, &change, unavailable.MaxChange)
+				return newRequestError(failedBody, err)
 			})
 			if err != nil {
 				return nil, err
@@ -101,8 +102,8 @@ func productsErrorReply(err error) ingestErrorReply {
 // productOptions reads the query parameters that correspond to the flags of choir data catalogue.
 func productOptions(query string, body []byte) (o productfile.Options, err error) {
 	if isCompressed(body) {
-		return o, errors.New("body: expected JSON or CSV; set Content-Encoding for gzip, and import " +
-			"other formats with choir data catalogue")
+		return o, errors.New("body: expected JSON or CSV; set Content-Encoding for gzip, and " +
+			"import other formats with choir data catalogue")
 	}
 	given, err := url.ParseQuery(query)
 	if err != nil {

@@ -123,7 +123,8 @@ func (l *conditionList) add(attribute, value string) error {
 	if l.values++; l.values > maxFilterValues {
 		return fmt.Errorf("expected at most %d values", maxFilterValues)
 	}
-	if err := errors.Join(productfile.CheckText(attribute), productfile.CheckText(value)); err != nil {
+	err := errors.Join(productfile.CheckText(attribute), productfile.CheckText(value))
+	if err != nil {
 		return err
 	}
 	attribute = productfile.AttributeName(attribute)

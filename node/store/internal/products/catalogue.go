@@ -1,8 +1,8 @@
 // Package products stores a table's catalogue, and keeps an index of it in memory.
 //
 // The catalogue is a set of the table's named values. Backups and moves therefore include it, while
-// jobs, queries, erasures and expiry, which read only rows, never see it. Products are divided among
-// shards by a hash of their id, so a change needs the memory of one shard at a time.
+// jobs, queries, erasures and expiry, which read only rows, never see it. Products are divided
+// among shards by a hash of their id, so a change needs the memory of one shard at a time.
 package products
 
 import (

@@ -46,7 +46,7 @@ type catalogueCommand struct {
 
 // Help returns the detailed text for --help.
 func (catalogueCommand) Help() string {
-	return `A catalogue gives the items of a table a title, attributes such as category and brand, and
+	return `A catalogue gives the items of a table a title, attributes such as a brand, and
 availability. Requests can then filter by the attributes, and get the titles. It stays on the node.
 
 The command guesses the columns and shows them. It remembers those that you name. The import is
@@ -141,7 +141,9 @@ func (c *catalogueCommand) importFile(
 	return done, err
 }
 
-func (c *catalogueCommand) describe(ctx context.Context, t *cli.Terminal, h *node.Controller) error {
+func (c *catalogueCommand) describe(
+	ctx context.Context, t *cli.Terminal, h *node.Controller,
+) error {
 	sum, err := h.Catalogue(ctx)
 	if err != nil {
 		return err
@@ -185,7 +187,8 @@ func catalogueHint(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, productfile.ErrColumns):
-		return usererr.WithHint(err, "name the columns with --id, --title, --available or --attributes")
+		return usererr.WithHint(err,
+			"name the columns with --id, --title, --available or --attributes")
 	case errors.Is(err, store.ErrRepeatedID):
 		return usererr.WithHint(err, "name the column of unique ids with --id; if the rows are "+
 			"variants of one product, add --variants")
@@ -194,8 +197,8 @@ func catalogueHint(err error) error {
 	case errors.As(err, new(*validate.BadRow)):
 		return usererr.WithHint(err, "correct the row, name another column, or add --skip-bad N")
 	case errors.Is(err, store.ErrNoSchema):
-		return usererr.WithHint(err, "a catalogue belongs to a table of purchases or events; import "+
-			"those first, or run choir data schema FILE")
+		return usererr.WithHint(err, "a catalogue belongs to a table of purchases or events; "+
+			"import those first, or run choir data schema FILE")
 	}
 	return tableimport.TableHint(err)
 }

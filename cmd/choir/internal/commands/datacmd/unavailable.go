@@ -34,8 +34,9 @@ type unavailableCommand struct {
 // Help returns the detailed text for --help.
 func (unavailableCommand) Help() string {
 	return `No recommender on the table offers a listed item. A change applies at once, and lasts across restarts
-and releases. The list is part of the table's catalogue, but may name any item. The action set replaces the
-whole list: choir data unavailable set --file sold-out.txt. See docs/reference/predictions.md.
+and releases. The list is part of the table's catalogue, but may name any item.
+The action set replaces the whole list: choir data unavailable set --file sold-out.txt. See
+docs/reference/predictions.md.
 
 Example: choir data unavailable add 85123A 22423`
 }

@@ -23,7 +23,8 @@ func (c *Command) checkCatalogueFlags() error {
 		return usererr.Usage("--only, --not and --titles need a node, because a model file has no "+
 			"catalogue", "list the items with --candidates or --exclude")
 	case c.Baseline && c.isModelFile():
-		return usererr.Usage("--baseline needs a node, because the baseline uses the node's rows", "")
+		return usererr.Usage("--baseline needs a node, because the baseline uses the node's rows",
+			"")
 	}
 	return nil
 }

@@ -112,7 +112,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage(c.Name+" is a data file, not a model",
 			"put the model first: choir predict MODEL "+cli.ShellQuote(c.Name))
 	}
-	if err := cmp.Or(c.checkEventFlags(), c.checkStockFlags(), c.checkCatalogueFlags()); err != nil {
+	if err := cmp.Or(c.checkEventFlags(), c.checkStockFlags(),
+		c.checkCatalogueFlags()); err != nil {
 		return err
 	}
 	if !c.isModelFile() {
