@@ -1,12 +1,12 @@
 package predictor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/model/task"
 )
 
@@ -19,14 +19,12 @@ type Selection struct {
 	reranks       bool
 	names         []string // the items to re-rank, as the request spells them
 	ids           []int32  // their ids; 0 if the catalogue lacks the item
-	omitted       []int    // the positions of excluded or unavailable items without an id
+	omitted       []int    // the positions of excluded items without an id
 }
 
 // NewSelection parses a request's lists of items with the catalogue c. k is the number of items to
 // recommend for each row.
-func NewSelection(
-	c *task.Catalogue, soldOut *unavailable.Cache, q Request, rows, k int, w *Warnings,
-) (*Selection, error) {
+func NewSelection(c *task.Catalogue, q Request, rows, k int, w *Warnings) (*Selection, error) {
 	filter, err := FilterOf(c, q, w)
 	if err != nil {
 		return nil, err
@@ -39,11 +37,27 @@ func NewSelection(
 		k = max(len(s.names), 1) // a tensor cannot have width 0
 	}
 	s.Query = basket.Query{K: k, OnlyNew: q.OnlyNew, Purchase: q.Target == TargetPurchase,
-		Candidates: filter.Candidates,
-		Exclude:    slices.Clip(append(soldOut.IDs(q.Unavailable, c), filter.Exclude...))}
+		Candidates: filter.Candidates, Filter: q.Filter, Baseline: q.Baseline,
+		Exclude: slices.Clip(filter.Exclude)}
 	s.items = task.Tensor{Name: "items", Width: k, Texts: make([]string, rows*k)}
 	s.scores = task.Tensor{Name: "scores", Width: k, Numbers: make([]float64, rows*k)}
 	return s, nil
+}
+
+// Renew parses the request's lists again, after the ids of its items have become invalid. It keeps
+// the rows that are filled.
+func (s *Selection) Renew(c *task.Catalogue, q Request) error {
+	next, err := NewSelection(c, q, 0, s.Query.K, &Warnings{})
+	if err != nil {
+		return err
+	}
+	if next.items.Width != s.items.Width {
+		return errors.New("the catalogue changed during the request; send it again")
+	}
+	next.items = s.items
+	next.scores = s.scores
+	*s = *next
+	return nil
 }
 
 // readResults parses the search results to re-rank.
@@ -69,7 +83,7 @@ func (s *Selection) readResults(c *task.Catalogue, q Request, rows int) (err err
 		switch name = schemas.ItemName(name); {
 		case name == "":
 			return fmt.Errorf("item %d is empty", i+1)
-		case s.ids[i] == 0 && (excluded[name] || q.Unavailable.Has(name)):
+		case s.ids[i] == 0 && excluded[name]:
 			s.omitted = append(s.omitted, i)
 		}
 	}
@@ -83,7 +97,7 @@ func (s *Selection) Fill(row int, r *basket.Recommender, query basket.Query) {
 	if !s.reranks {
 		best, shares := r.Recommend(query)
 		for rank, item := range best {
-			items[rank], scores[rank] = r.Log.Items.Name(item), shares[rank]
+			items[rank], scores[rank] = r.Name(item), shares[rank]
 		}
 		return
 	}

@@ -1,10 +1,12 @@
 package inference
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/basket/catalogue"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model/task"
@@ -17,6 +19,7 @@ type basketRanker struct {
 	lists    []itemList // nil if only the rows hold the request's items
 	released *schemas.Catalogue
 	shared   bool // whether the request asks for the federated model only
+	options  catalogueOptions
 	// cancelled returns an error once the client has left.
 	cancelled func() error
 }
@@ -25,13 +28,17 @@ type basketRanker struct {
 // unless the model is a basket recommender.
 func (r *release) ranker(
 	ctx context.Context, rows []schemas.Row, lists []itemList, shared bool,
+	options catalogueOptions,
 ) predictor.Ranker {
 	h := r.histories
-	if h == nil || h.baskets == nil || rows == nil {
+	if !h.ranks() || rows == nil {
 		return nil
 	}
-	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared, ctx.Err}
+	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared, options, ctx.Err}
 }
+
+// ranks reports whether the model is a recommender of baskets or events.
+func (h *histories) ranks() bool { return h != nil && h.baskets != nil }
 
 // usesLocalSales reports whether the model is a basket recommender that may use the node's own
 // popularity and items. They take the place of a personal model.
@@ -47,13 +54,25 @@ func (r basketRanker) Rank(
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.purchases
-	// A shared prediction must not reveal the node's own items, not even by a missing warning.
-	catalogue, soldOut := func() *schemas.Catalogue { return r.released }, &p.unavailable.shared
-	if !shared {
-		catalogue, soldOut = p.Log.Items.Catalogue, &p.unavailable.local
+	var s *predictor.Selection
+	var parsedWith *catalogue.Index
+	// selectItems parses the request's lists, and again if the catalogue has been replaced.
+	selectItems := func() (err error) {
+		if s != nil && p.Catalogue() == parsedWith {
+			return nil
+		}
+		parsedWith = p.Catalogue()
+		// A shared prediction must not reveal the node's own items, not even by a missing warning.
+		finder := p.Finder(r.released, shared)
+		if s != nil {
+			return s.Renew(finder, q)
+		}
+		if q.Filter, err = r.options.filter(parsedWith); err == nil {
+			s, err = predictor.NewSelection(finder, q, len(r.rows), k, w)
+		}
+		return err
 	}
-	s, err := predictor.NewSelection(catalogue(), soldOut, q, len(r.rows), k, w)
-	if err != nil {
+	if err := p.withCatalogue(selectItems); err != nil {
 		return nil, err
 	}
 	searches := false
@@ -62,19 +81,17 @@ func (r basketRanker) Rank(
 			r.mu.Unlock()
 			r.mu.Lock()
 		}
-		if err := r.cancelled(); err != nil {
+		searches = searches || len(p.at.Words(row)) > 0
+		err := p.withCatalogue(func() error {
+			if err := cmp.Or(r.cancelled(), selectItems()); err != nil {
+				return err
+			}
+			s.Fill(i, p.Recommender, r.query(p, s.Query, i, shared, w))
+			return nil
+		})
+		if err != nil {
 			return nil, err
 		}
-		query := s.Query
-		query.Session, query.Customer = p.at.Visitor(row)
-		query.Words, query.SharedOnly = p.at.Words(row), shared
-		searches = searches || len(query.Words) > 0
-		if r.lists == nil {
-			query.With = predictor.ListedItems(row[p.from:p.to])
-		} else if unknown := p.addList(&query, r.lists[i], catalogue()); unknown != nil {
-			w.Add(schemas.PurchaseHistory(p.schema).Name, i, r.lists[i].unknown(unknown), "skipped")
-		}
-		s.Fill(i, p.Recommender, query)
 	}
 	if searches && shared {
 		w.AddNote(predictor.TermIgnored(p.schema))
@@ -82,24 +99,42 @@ func (r basketRanker) Rank(
 	return s.Outputs(), nil
 }
 
-// addList adds the items that a request lists to a query. For an event log, it returns the names
-// that the catalogue lacks. For a purchase log, readItemLists has already warned about them.
-func (p *purchases) addList(q *basket.Query, list itemList, c *schemas.Catalogue) []string {
+// query adds the visitor and the items of row i to a query.
+func (r basketRanker) query(
+	p *purchases, q basket.Query, i int, shared bool, w *predictor.Warnings,
+) basket.Query {
+	row := r.rows[i]
+	q.Session, q.Customer = p.at.Visitor(row)
+	q.Words = p.at.Words(row)
+	q.SharedOnly = shared
+	if r.lists == nil {
+		q.With = predictor.ListedItems(row[p.from:p.to])
+	} else if unknown := p.addList(&q, r.lists[i], r.released); unknown != nil {
+		w.Add(schemas.PurchaseHistory(p.schema).Name, i, r.lists[i].unknown(unknown), "skipped")
+	}
+	return q
+}
+
+// addList adds the items that a request lists to a query. It returns the names that are of no use.
+// For a purchase log, those do not reveal which items the node sells.
+func (p *purchases) addList(q *basket.Query, list itemList, released *schemas.Catalogue) []string {
 	q.With = list.ids
 	if list.raw == nil {
 		return nil
 	}
-	local, unknown, _ := c.Find(list.raw) // readItemLists has reported any error
+	// readItemLists has reported any error.
+	local, unknown, _ := p.Finder(released, q.SharedOnly).Find(list.raw)
 	if p.events {
 		q.With = local
 		return unknown
 	}
+	listed, unknown, _ := p.Finder(released, true).Find(list.raw)
 	// The release may have read the first word of a new item's name as another item.
 	slices.Sort(local)
-	q.With = slices.DeleteFunc(slices.Clone(list.ids), func(id int32) bool {
+	q.With = slices.DeleteFunc(listed, func(id int32) bool {
 		_, found := slices.BinarySearch(local, id)
-		return !found
+		return !found && p.Log.Items.Released(id)
 	})
 	q.Exclude = append(local, q.Exclude...)
-	return nil
+	return unknown
 }
