@@ -67,7 +67,19 @@ func (s *Store) ImportIDX(
 func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
-	return s.importer.Append(ctx, r, s.tables.restrict(src), token)
+	return s.QueueAppend(ctx, r, src, token, func(Appended) {})()
+}
+
+// QueueAppend is Append in two steps. It returns once the batch has its place in the order of
+// writes. The caller must then call `wait`, which returns once the batch is durable and visible.
+// Small writes that wait at the same time share one sync of the disk.
+//
+// If the batch is committed, `stored` is called before `wait` returns and before any later write is
+// visible. It may run in another writer's goroutine, and must not write to the table.
+func (s *Store) QueueAppend(
+	ctx context.Context, r io.Reader, src Source, token string, stored func(Appended),
+) (wait func() (Appended, error)) {
+	return s.importer.QueueAppend(ctx, r, s.tables.restrict(src), token, stored)
 }
 
 // AddExample stores the true outcome of a prediction as a row of the feedback import, whose id is
@@ -103,7 +115,14 @@ func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Tak
 func (s *Store) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
-	return s.importer.GrowByOutcomes(g, outcomes, replace, at)
+	return s.QueueOutcomes(g, outcomes, replace, at, func(Taken) {})()
+}
+
+// QueueOutcomes is GrowByOutcomes in the two steps of QueueAppend.
+func (s *Store) QueueOutcomes(
+	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time, stored func(Taken),
+) (wait func() (Taken, error)) {
+	return s.importer.QueueOutcomes(g, outcomes, replace, at, stored)
 }
 
 // Complete declares that the stored labels include every outcome up to the given time. Labelled rows

@@ -3,6 +3,7 @@ package inference
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -105,6 +106,30 @@ func TestPostsContinueWhileTheIndexIsUpdated(t *testing.T) {
 			s.wantAsLoaded("ann", "p2", "n2", "n102")
 		})
 	}
+}
+
+func TestConcurrentPostsReachTheNextRequest(t *testing.T) {
+	s := newBasketShop(t)
+	s.load(manySales("m", 2000))
+	s.wantKnown("m0", true)
+	index := s.histories().purchases
+	var wg sync.WaitGroup
+	for writer := range 16 {
+		wg.Go(func() {
+			for i := range 4 {
+				customer := fmt.Sprintf("w%d-%d", writer, i)
+				// The second row replaces that of another writer.
+				s.send(fmt.Sprintf("%s,%[1]s,2026-03-11 10:00,i4,1\nz,zoe,2026-03-11 10:00,i%d,1\n",
+					customer, writer))
+				s.wantKnown(customer, true)
+			}
+		})
+	}
+	wg.Wait()
+	if h := s.histories(); !h.fresh() || h.purchases != index {
+		t.Error("the index did not follow the posts")
+	}
+	s.wantAsLoaded("zoe", "w0-0", "w15-3")
 }
 
 func TestErasureDoesNotWaitForAnUpdate(t *testing.T) {

@@ -182,13 +182,14 @@ func (s *Server) addOutcomes(
 	for _, o := range outcomes {
 		all = append(all, o.Outcome)
 	}
-	models, before := s.models(), table.Revision()
-	taken, err := table.GrowByOutcomes(growth, all, replace, now)
-	if len(taken.After) > 0 {
-		for _, m := range models {
-			m.histories.applyStored(table, cmp.Or(taken.Schema, own), taken, before)
-			m.historyFeatures.prepare()
+	wait := table.QueueOutcomes(growth, all, replace, now, func(taken store.Taken) {
+		if len(taken.After) > 0 {
+			s.applyStored(table, taken)
 		}
+	})
+	taken, err := wait()
+	if len(taken.After) > 0 {
+		s.prepareHistoryFeatures()
 	}
 	return taken, err
 }

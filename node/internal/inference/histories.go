@@ -58,11 +58,13 @@ func (m *maintenance) wake() {
 }
 
 // tableLock keeps a table consistent with the customer histories that recommenders hold in memory.
-// The server holds the lock while it adds feedback or rows to the table and the histories. It also
-// holds the lock while it loads holdings from the table.
+// Writers share the lock while they add feedback or rows to the table and the histories. The server
+// holds it exclusively while it loads holdings from the table.
 type tableLock struct {
-	sync.Mutex
-	writing atomic.Bool
+	sync.RWMutex
+	// parsing is held until a posted batch is queued, so that only one batch at a time is parsed.
+	parsing sync.Mutex
+	writers atomic.Int32
 	imports atomic.Int32 // number of calls of Server.Import in progress
 }
 
@@ -71,13 +73,13 @@ func (s *Server) tableLockOf(schema *schemas.Schema) *tableLock {
 	return f.(*tableLock)
 }
 
-// lockForWrite acquires the lock and marks a write as in progress until done is called.
+// lockForWrite shares the lock and marks a write as in progress until done is called.
 func (f *tableLock) lockForWrite() (done func()) {
-	f.Lock()
-	f.writing.Store(true)
+	f.RLock()
+	f.writers.Add(1)
 	return func() {
-		f.writing.Store(false)
-		f.Unlock()
+		f.writers.Add(-1)
+		f.RUnlock()
 	}
 }
 
@@ -140,7 +142,8 @@ func (h *histories) fresh() bool {
 	}
 	behind := table.Revision() - revision
 	// A write in progress explains one revision, unless that one removed rows.
-	return behind == 0 || behind == 1 && h.lock.writing.Load() && (p == nil || p.snapshot.Err() == nil)
+	writing := h.lock.writers.Load() > 0
+	return behind == 0 || behind == 1 && writing && (p == nil || p.snapshot.Err() == nil)
 }
 
 func (h *histories) loaded() bool { return h.holdings != nil || h.purchases != nil }

@@ -140,20 +140,41 @@ func (s *Server) addRows(
 ) (store.Appended, error) {
 	s.recent.erasing.RLock()
 	defer s.recent.erasing.RUnlock()
-	defer s.tableLockOf(table.Schema()).lockForWrite()()
+	lock := s.tableLockOf(table.Schema())
+	defer lock.lockForWrite()()
 	if err := s.deps.checkKeyed(table.Schema()); err != nil {
 		return store.Appended{}, err
 	}
 	src.Shares = s.deps.Shares
-	got, err := table.Append(ctx, bytes.NewReader(body), src, token)
-	own := got.Schema
+	queue := func() func() (store.Appended, error) {
+		lock.parsing.Lock()
+		defer lock.parsing.Unlock()
+		return table.QueueAppend(ctx, bytes.NewReader(body), src, token, func(got store.Appended) {
+			if got.To > got.From {
+				s.applyStored(table, store.Taken{Before: got.Before, After: got.After})
+			}
+		})
+	}
+	wait := queue()
+	got, err := wait()
 	if got.To > got.From {
-		for _, m := range s.models() {
-			m.histories.applyStored(table, own, store.Taken{Before: got.Before, After: got.After}, got.From)
-			m.historyFeatures.prepare()
-		}
+		s.prepareHistoryFeatures()
 	}
 	return got, err
+}
+
+// applyStored adds the table's newest write to the histories of all recommenders. The store calls
+// it between that write and the next.
+func (s *Server) applyStored(table *store.Store, taken store.Taken) {
+	for _, m := range s.models() {
+		m.histories.applyStored(table, table.Schema(), taken, table.Revision()-1)
+	}
+}
+
+func (s *Server) prepareHistoryFeatures() {
+	for _, m := range s.models() {
+		m.historyFeatures.prepare()
+	}
 }
 
 // ingestErrors maps errors about rows to an HTTP status code and a hint. The first match is used,

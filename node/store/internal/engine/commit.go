@@ -20,7 +20,8 @@ var ErrKeyRemains = errors.New("the rows were removed, but their encryption key 
 	"will be destroyed at the next start")
 
 // Commit makes the transaction's changes visible and durable, and ends the transaction. If it
-// returns an error other than ErrKeyRemains, nothing has changed.
+// returns an error other than ErrKeyRemains, nothing has changed. A transaction from DB.Join may
+// only be queued when Commit returns; see Tx.Wait.
 func (tx *Tx) Commit() error {
 	defer tx.Abort()
 	if err := tx.Lock(context.Background()); err != nil || tx.dry != nil {
@@ -38,7 +39,6 @@ func (tx *Tx) Commit() error {
 	if err := tx.persist(next, wrap, added, removed); err != nil {
 		return err
 	}
-	tx.publish(next, added, removed)
 	// If Open is replaying the journal, skip the cleanup below. Open does that cleanup itself.
 	if tx.replayed {
 		tx.end()
@@ -53,14 +53,17 @@ func (tx *Tx) Commit() error {
 		tx.end()
 		return err
 	}
-	// The commit is already durable, so an error here is ignored. The next write of feedback tries
-	// the repair again and reports any error.
+	// The commit does not depend on this repair. The next write of feedback tries it again and
+	// reports any error.
 	_ = tx.db.repairFeedbackIndex()
 	tx.end()
-	if tx.destroys {
+	switch {
+	case tx.destroys:
 		tx.db.collectQuietly(1)
-	} else {
+	case tx.awaited == nil:
 		tx.db.collectQuietly(fewBlobs + 1)
+	case !tx.joined:
+		return tx.Wait()
 	}
 	return err
 }
@@ -213,8 +216,8 @@ func differ[K cmp.Ordered, E interface {
 	return added, removed
 }
 
-// persist makes the new state (`next`) durable. It writes the changes to the journal if possible,
-// and otherwise to the bbolt file.
+// persist queues the new state (`next`) for the journal if possible. Otherwise it writes the state
+// to the bbolt file and publishes it.
 func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error {
 	drift, err := tx.hintDrift()
 	if err != nil {
@@ -228,10 +231,19 @@ func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error
 		next.sum += entrySum(e)
 		drift -= hintSumOf(e)
 	}
-	if tx.replayed || tx.writeJournal() {
+	switch {
+	case tx.replayed:
 		tx.keepInMemory(added, removed)
-	} else if err := tx.checkpoint(next, wrap, added, removed); err != nil {
-		return err
+		tx.publish(next, added, removed)
+	case !tx.enqueue(next, added, removed):
+		if err := tx.db.drain(); err != nil {
+			return err
+		}
+		tx.awaited = nil
+		if err := tx.checkpoint(next, wrap, added, removed); err != nil {
+			return err
+		}
+		tx.publish(next, added, removed)
 	}
 	tx.db.hintDrift += drift
 	return nil
@@ -331,5 +343,8 @@ func (tx *Tx) publish(next *State, added, removed []entry) {
 	db.pins.Unlock()
 	if next.Revision != tx.base.state.Revision {
 		db.NotifyChanged()
+	}
+	if tx.onPublish != nil {
+		tx.onPublish()
 	}
 }

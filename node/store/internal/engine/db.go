@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"log/slog"
+	"os"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -60,6 +61,9 @@ type DB struct {
 	spareRows sync.Pool
 
 	journal journal // write-ahead log for small commits; guarded by the edit lock
+	queue   commitQueue
+	// syncJournal is syncData, except in tests.
+	syncJournal func(*os.File) error
 
 	// mu guards the staging field. Code that needs both mu and the edit lock must acquire the edit
 	// lock first.
@@ -182,6 +186,8 @@ func (db *DB) Close() error {
 	if db.broken.Load() {
 		return nil
 	}
+	db.queue.syncing <- struct{}{}
+	defer func() { <-db.queue.syncing }()
 	db.writes.Lock()
 	defer db.writes.Unlock()
 	db.closed = true
@@ -192,7 +198,19 @@ func (db *DB) Close() error {
 // Schema returns the store's schema, or nil if none has been set. Callers must not modify it.
 func (db *DB) Schema() *schemas.Schema { return db.state.Load().Schema }
 
-// State returns the most recently committed state. Use a Snapshot to read its blocks.
+// QueuedSchema is like Schema, but includes the extensions of commits that are not durable yet. Use
+// it only to parse rows for a transaction from Join.
+func (db *DB) QueuedSchema() *schemas.Schema {
+	q := &db.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if n := len(q.groups); n > 0 {
+		return q.groups[n-1].state.Schema
+	}
+	return db.Schema()
+}
+
+// State returns the newest durable state. Use a Snapshot to read its blocks.
 func (db *DB) State() *State { return db.state.Load() }
 
 // Path returns the path of the bbolt file.

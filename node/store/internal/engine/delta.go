@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -12,16 +13,14 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// delta is the journal record of a small transaction. It holds the changed import records and
-// values in full, but only the changed rows of each block.
+// delta is the journal record of one or more small transactions. It holds the changed import
+// records and values in full, but only the changed rows of each block.
 type delta struct {
-	imports []*ImportRecord // new contents of the changed import records
-	blocks  []blockDelta
+	imports []*ImportRecord   // new contents of the changed import records
+	blocks  []blockDelta      // oldest first; a block may occur more than once
 	values  map[string][]byte // the table's changed metadata values, by name; nil means removed
 	hints   map[FeedbackKey]uint64
-	// growth holds the extensions of the schema, as a JSON-encoded []columnDelta. It is nil if the
-	// schema is unchanged.
-	growth []byte
+	growth  []columnDelta // the extensions of the schema, oldest first
 }
 
 // blockDelta is the difference between two consecutive versions of a block.
@@ -41,11 +40,9 @@ type blockDelta struct {
 func (tx *Tx) delta() (d *delta, ok bool) {
 	d = &delta{values: map[string][]byte{}, hints: tx.hints}
 	if tx.newSchema {
-		grown, ok := schemaDelta(tx.base.state.Schema, tx.schema)
-		if !ok {
+		if d.growth, ok = schemaDelta(tx.base.state.Schema, tx.schema); !ok {
 			return nil, false
 		}
-		d.growth, _ = json.Marshal(grown) // encoding cannot fail for a valid schema
 	}
 	for _, r := range tx.Imports() {
 		if tx.imports[r.ID] != nil {
@@ -103,6 +100,24 @@ func sameBits(a, b schemas.Row) bool {
 		func(x, y float64) bool { return math.Float64bits(x) == math.Float64bits(y) })
 }
 
+// followedBy returns one record with the effect of d and then of `later`.
+func (d *delta) followedBy(later *delta) *delta {
+	both := &delta{imports: slices.Clone(d.imports), blocks: slices.Concat(d.blocks, later.blocks),
+		values: maps.Clone(d.values), hints: maps.Clone(d.hints),
+		growth: slices.Concat(d.growth, later.growth)}
+	for _, r := range later.imports {
+		i := slices.IndexFunc(both.imports, func(old *ImportRecord) bool { return old.ID == r.ID })
+		if i < 0 {
+			both.imports = append(both.imports, r)
+		} else {
+			both.imports[i] = r
+		}
+	}
+	maps.Copy(both.values, later.values)
+	maps.Copy(both.hints, later.hints)
+	return both
+}
+
 func (d *delta) encode() []byte {
 	var w canon.Writer
 	w.Uint(uint64(len(d.imports)))
@@ -131,7 +146,8 @@ func (d *delta) encode() []byte {
 		w.Uint(place)
 	}
 	if d.growth != nil {
-		w.Bytes(d.growth)
+		growth, _ := json.Marshal(d.growth) // encoding cannot fail for a valid schema
+		w.Bytes(growth)
 	}
 	return w.Buf
 }
@@ -165,7 +181,7 @@ func decodeDelta(encoded []byte) (d *delta, err error) {
 		d.hints[answer] = r.Uint()
 	}
 	if r.More() {
-		d.growth = r.Bytes()
+		err = errors.Join(err, json.Unmarshal(r.Bytes(), &d.growth))
 	}
 	return d, errors.Join(err, r.Close())
 }
@@ -293,12 +309,8 @@ func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 	return &after
 }
 
-// applyGrowth decodes the schema extensions of a delta and applies them to the transaction.
-func (tx *Tx) applyGrowth(encoded []byte) error {
-	var grown []columnDelta
-	if err := json.Unmarshal(encoded, &grown); err != nil {
-		return err
-	}
+// applyGrowth applies the schema extensions of a delta to the transaction.
+func (tx *Tx) applyGrowth(grown []columnDelta) error {
 	if tx.schema == nil || slices.ContainsFunc(grown,
 		func(d columnDelta) bool { return d.At < 0 || d.At >= len(tx.schema.Columns) }) {
 		return errors.New("a journal record extends a column that is not in the schema")

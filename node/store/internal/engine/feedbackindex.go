@@ -182,6 +182,9 @@ func (db *DB) repairFeedbackIndex() error {
 	if db.hintDrift == 0 {
 		return nil
 	}
+	if err := db.drain(); err != nil {
+		return err
+	}
 	sn := db.Pin()
 	defer sn.Close()
 	passes := 1

@@ -25,6 +25,7 @@ import (
 // A small transaction writes only its changes to the journal, usually as one page. It keeps its
 // blobs and directory entries in memory. The next commit to the bbolt file, called a checkpoint,
 // saves those blobs and entries and restarts the journal. After a crash, Open replays the journal.
+// Concurrent transactions share one record and one sync; see groupcommit.go.
 //
 // The journal's encryption key is derived from the store's wrapping key and the root record of the
 // last checkpoint. Pages written before that checkpoint therefore cannot be decrypted. The wrapping
@@ -59,8 +60,13 @@ type journal struct {
 	// box is the key that encrypts new journal pages. If it is nil, the next commit cannot use the
 	// journal and must write to the bbolt file.
 	box  *seal.Box
-	next int // index of the next page to write
+	next int // index of the first page that no record has, written or queued
 
+	journalChanges
+}
+
+// journalChanges is what the next checkpoint must save.
+type journalChanges struct {
 	// The `entries` map holds the directory entries that have changed since the last checkpoint. It
 	// is indexed by each entry's key in the bbolt file. A nil value marks a removed entry.
 	entries map[string]entry
@@ -116,7 +122,7 @@ func hasWipedPage(b []byte) bool {
 // closeJournal closes the journal file. The caller must hold db.writes.
 func (db *DB) closeJournal() {
 	if db.journal.file != nil {
-		_ = db.journal.file.Close() // no data can be lost here: every write was already synced
+		_ = db.journal.file.Close() // every acknowledged write was already synced
 	}
 }
 
@@ -131,53 +137,32 @@ func (tx *Tx) keepsJournal() bool {
 	return j.file != nil && !tx.endsJournal
 }
 
-// writeJournal tries to make a small transaction durable by writing it to the journal, and reports
-// whether it succeeded.
-func (tx *Tx) writeJournal() bool {
-	j := &tx.db.journal
-	if !tx.small || j.box == nil || tx.destroys || len(tx.garbage) > 0 ||
+// journalRecord returns the transaction's record. It returns false if the transaction must go to
+// the bbolt file.
+func (tx *Tx) journalRecord() (*delta, bool) {
+	if !tx.small || tx.db.journal.box == nil || tx.destroys || len(tx.garbage) > 0 ||
 		len(tx.ownBlobs) > len(tx.pending) || tx.db.unsavedSize()+tx.bytes > unsavedBytes ||
 		!tx.usesReserve && tx.db.CheckSpace(tx.bytes) != nil {
-		return false
+		return nil, false
 	}
-	d, ok := tx.delta()
-	if !ok {
-		return false
-	}
-	pages := j.seal(d.encode())
-	if n := len(pages) / pageBytes; n > smallPages || j.next+n > JournalPages {
-		return false
-	}
-	err := tx.db.exclusively(func() error {
-		if err := errors.Join(tx.db.damage.writable(), tx.db.beforeWrite()); err != nil {
-			return err
-		}
-		if _, err := j.file.WriteAt(pages, int64(j.next)*pageBytes); err != nil {
-			return err
-		}
-		return syncData(j.file)
-	})
-	// If the journal cannot be written, the caller commits to the bbolt file instead. That commit
-	// reports the error if the problem persists.
-	if err != nil {
-		j.box = nil
-		return false
-	}
-	j.next += len(pages) / pageBytes
-	return true
+	return tx.delta()
 }
 
-// seal splits the encoded journal record of one transaction into encrypted pages. Each page stores
-// the indexes of the record's first and last pages.
-func (j *journal) seal(encoded []byte) (pages []byte) {
-	page, last := j.next, j.next+(len(encoded)-1)/pageRoom
+// pagesFor returns the number of journal pages that an encoded record takes.
+func pagesFor(encoded []byte) int { return (len(encoded) + pageRoom - 1) / pageRoom }
+
+// sealRecord splits an encoded record into encrypted pages, starting at index `first`. Each page
+// stores the indexes of the record's first and last pages.
+func sealRecord(box *seal.Box, first int, encoded []byte) (pages []byte) {
+	page := first
+	last := first + pagesFor(encoded) - 1
 	for piece := range slices.Chunk(encoded, pageRoom) {
 		var w canon.Writer
-		w.Uint(uint64(j.next))
+		w.Uint(uint64(first))
 		w.Uint(uint64(last))
 		w.Bytes(piece)
 		w.Fixed(make([]byte, pageBytes-seal.Overhead-len(w.Buf)))
-		pages = j.box.AppendSeal(pages, numberKey(uint64(page)), w.Buf)
+		pages = box.AppendSeal(pages, numberKey(uint64(page)), w.Buf)
 		page++
 	}
 	return pages
@@ -264,8 +249,10 @@ func (db *DB) restartJournal(version uint64, box *seal.Box) {
 			return os.Remove(db.journalPath())
 		})
 	}
-	j.marked, j.box, j.next, j.entries, j.hints = box != nil, box, 0, nil, nil
-	j.grown = false
+	j.marked = box != nil
+	j.box = box
+	j.next = 0
+	j.journalChanges = journalChanges{}
 }
 
 // endJournal moves the journalled changes into the bbolt file and removes the journal. It does
@@ -330,7 +317,7 @@ type journalContents struct {
 //
 // The journal ends at the first page that cannot be decrypted. Such a page is normal after an
 // interrupted write. The journal is considered damaged only if that page has been wiped (see
-// hasWipedPage), or if a later transaction's record comes after the page.
+// hasWipedPage), or if a later record comes after the page.
 func (db *DB) readJournal(path string, root []byte) (found journalContents, err error) {
 	all, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
@@ -20,6 +21,9 @@ func (db *DB) TestHooks() TestHooks { return TestHooks{db} }
 
 // SetBeforeWrite replaces Config.BeforeWrite.
 func (db TestHooks) SetBeforeWrite(f func() error) { db.beforeWrite = f }
+
+// SetSyncJournal replaces the function that syncs the journal file.
+func (db TestHooks) SetSyncJournal(f func(*os.File) error) { db.syncJournal = f }
 
 // SetNow replaces Config.Now.
 func (db TestHooks) SetNow(now func() time.Time) { db.now = now }

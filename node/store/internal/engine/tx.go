@@ -62,6 +62,12 @@ type Tx struct {
 	small       bool // true if the commit is small enough to be written to the journal
 	replayed    bool // true if the transaction replays the journal
 	endsJournal bool
+
+	joined bool // true if DB.Join started the transaction
+	// awaited is the group that holds the transaction's commit, or else its base. It is nil if
+	// neither was queued.
+	awaited   *group
+	onPublish func()
 }
 
 // FlushBytes is the approximate number of bytes that a large write puts into one bbolt transaction
@@ -82,8 +88,34 @@ func (db *DB) Edit(ctx context.Context) (*Tx, error) {
 	return tx, nil
 }
 
-// tryEdit is a non-blocking Edit. It returns nil if the edit lock is held or no state has been
-// loaded.
+// Join is like Edit, but lets small transactions share a sync. The transaction builds on commits
+// that are not durable yet, so it must read the table only through the Tx. The caller must call
+// Tx.Wait before it reports any result, even if it commits nothing.
+func (db *DB) Join(ctx context.Context) (*Tx, error) {
+	if err := db.lockWithoutDraining(ctx); err != nil {
+		return nil, err
+	}
+	tx := db.newJoinedTx()
+	tx.locked = true
+	return tx, nil
+}
+
+// newJoinedTx returns a transaction on the newest queued state. The caller must hold the edit lock.
+func (db *DB) newJoinedTx() *Tx {
+	g := db.queue.newest()
+	base := db.Pin()
+	if g != nil {
+		db.pins.Lock()
+		base.state = g.state
+		db.pins.Unlock()
+	}
+	tx := db.newTxOn(base)
+	tx.joined = true
+	tx.awaited = g
+	return tx
+}
+
+// tryEdit is like Edit, but returns nil if the edit lock is held or no state has been loaded.
 func (db *DB) tryEdit() *Tx {
 	if db.state.Load() == nil {
 		return nil
@@ -93,6 +125,7 @@ func (db *DB) tryEdit() *Tx {
 	default:
 		return nil
 	}
+	_ = db.drain() // see lockEdits
 	tx := db.newTx()
 	tx.locked = true
 	return tx
@@ -135,15 +168,25 @@ func (db *DB) HoldStaging(f func(open bool) error) error {
 	return f(db.staging > 0)
 }
 
-func (db *DB) newTx() *Tx {
-	base := db.Pin()
+func (db *DB) newTx() *Tx { return db.newTxOn(db.Pin()) }
+
+func (db *DB) newTxOn(base *Snapshot) *Tx {
 	return &Tx{db: db, base: base, schema: base.state.Schema, shape: base.state.Shape,
 		written: map[uint64]*Block{}, imports: map[string]*ImportRecord{},
 		values: map[string]*value{}, hints: map[FeedbackKey]uint64{},
 		ownBlobs: map[uint64]bool{}, pending: map[uint64][]byte{}}
 }
 
+// lockEdits acquires the edit lock, and waits until no commit is queued.
 func (db *DB) lockEdits(ctx context.Context) error {
+	if err := db.lockWithoutDraining(ctx); err != nil {
+		return err
+	}
+	_ = db.drain() // commits that fail are undone, and their writers get the error
+	return nil
+}
+
+func (db *DB) lockWithoutDraining(ctx context.Context) error {
 	select {
 	case db.edits <- struct{}{}:
 		return nil

@@ -39,6 +39,11 @@ func (tx *Tx) HasRoom() bool { return tx.db.CheckSpace(tx.bytes+FlushBytes) == n
 // number exceeds smallRows.
 func (tx *Tx) AllowJournal(rows int) { tx.small = rows <= smallRows }
 
+// OnPublish arranges to call f as soon as the commit is durable and visible, and before any later
+// commit is visible. f may run in the goroutine of another writer. It must be quick, and must not
+// write to the table.
+func (tx *Tx) OnPublish(f func()) { tx.onPublish = f }
+
 // dryRun holds the arguments of Tx.DryRun.
 type dryRun struct{ from, to *schemas.Schema }
 

@@ -71,33 +71,48 @@ const (
 	maxBatchValues = 1 << 20
 )
 
-// Append atomically adds a batch of rows, for callers that send rows as they are produced. See
-// store.Store.Append.
-func (im *Importer) Append(
-	ctx context.Context, r io.Reader, src Source, token string,
-) (Appended, error) {
+// QueueAppend atomically adds a batch of rows, for callers that send rows as they are produced. See
+// store.Store.QueueAppend.
+func (im *Importer) QueueAppend(
+	ctx context.Context, r io.Reader, src Source, token string, stored func(Appended),
+) (wait func() (Appended, error)) {
 	src.Name, src.batch = cmp.Or(src.Name, "rows"), true
 	src.Exports = ""
 	src.Replace = false
-	b := &batchWriter{history: &im.batchHistory, src: &src, token: token}
-	err := b.read(ctx, r, im)
-	if err == nil {
-		if err = b.store(ctx, im); err == nil {
-			err = b.destroyBlocked(ctx, im)
-		}
-		if err != nil && !errors.Is(err, ErrRepeatedKey) && !errors.Is(err, ErrTokenReused) {
-			// The rows were valid but could not be stored. Mark the error so that callers can tell
-			// it from invalid input.
-			err = usererr.WithKind(err, engine.ErrNotStored)
-		}
-	}
-	if err != nil {
+	fail := func(err error) (Appended, error) {
 		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err),
 			ErrNotImported)
 	}
-	im.lastGrowth.Store(b.growth)
-	b.TableWaiting = im.table.State().Waiting()
-	return b.Appended, nil
+	b := &batchWriter{history: &im.batchHistory, src: &src, token: token}
+	if err := b.read(ctx, r, im); err != nil {
+		return func() (Appended, error) { return fail(err) }
+	}
+	tx, err := im.table.Join(ctx)
+	if err != nil {
+		return func() (Appended, error) { return fail(usererr.WithKind(err, engine.ErrNotStored)) }
+	}
+	defer tx.Abort()
+	tx.OnPublish(func() { stored(b.Appended) })
+	if err = b.store(ctx, tx); err == nil {
+		im.lastGrowth.Store(b.growth)
+	}
+	return func() (Appended, error) {
+		// Even a retry or a refusal must wait, because it may rest on a queued batch.
+		err := cmp.Or(tx.Wait(), err)
+		if err == nil {
+			err = b.destroyBlocked(ctx, im)
+		}
+		if errors.Is(err, ErrRepeatedKey) || errors.Is(err, ErrTokenReused) {
+			return fail(err)
+		}
+		if err != nil {
+			// The rows were valid but could not be stored. Mark the error so that callers can tell
+			// it from invalid input.
+			return fail(usererr.WithKind(err, engine.ErrNotStored))
+		}
+		b.TableWaiting = im.table.State().Waiting()
+		return b.Appended, nil
+	}
 }
 
 // batchWriter holds the state of one call to Append.
@@ -143,7 +158,7 @@ type postedRow struct {
 // read parses the rows before the transaction starts, so that a slow sender does not block other
 // writers.
 func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err error) {
-	schema := im.table.Schema()
+	schema := im.table.QueuedSchema()
 	if schema == nil {
 		return fmt.Errorf("%w; set one first", engine.ErrNoSchema)
 	}
@@ -197,16 +212,11 @@ func (b *batchWriter) importName() string {
 	return fmt.Sprintf("%s %d/%d/%d", name, b.shares.Train, b.shares.Validation, b.shares.Held)
 }
 
-func (b *batchWriter) store(ctx context.Context, im *Importer) error {
-	tx, err := im.table.Edit(ctx)
-	if err != nil {
-		return err
-	}
-	defer tx.Abort()
+func (b *batchWriter) store(ctx context.Context, tx *table.Tx) error {
 	if _, _, err := b.growth.Rebase(tx.Schema()); err != nil {
 		return fmt.Errorf("%w; send the rows again", err)
 	}
-	b.arrived = im.table.Now().Unix()
+	b.arrived = tx.Now().Unix()
 	b.From, b.To = tx.Base().Revision, tx.Base().Revision
 	seen, err := b.openTokens(tx)
 	if err != nil {
@@ -218,7 +228,7 @@ func (b *batchWriter) store(ctx context.Context, im *Importer) error {
 	if b.Already && b.untimed { // lost rows are recognised by their values, including the time
 		return nil
 	}
-	b.stampEvents(im)
+	b.stampEvents(tx)
 	if b.Already {
 		return b.restoreLostRows(ctx, tx)
 	}

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/table"
 )
 
 // eventClock keeps the times of an event log comparable. It converts Unix times to the unit of the
@@ -23,14 +24,12 @@ type eventClock struct {
 }
 
 // newEventClock returns nil unless the table is an event log. It reads at most one block.
-func (im *Importer) newEventClock() *eventClock {
-	if im.table.Schema().Problem() != schemas.Events {
+func newEventClock(tx *table.Tx) *eventClock {
+	st := tx.Base()
+	if st.Schema.Problem() != schemas.Events {
 		return nil
 	}
-	sn := im.table.Pin()
-	defer sn.Close()
-	st := sn.State()
-	c := &eventClock{at: schemas.EventPlaces(st.Schema).Time, newest: math.NaN(), now: im.table.Now()}
+	c := &eventClock{at: schemas.EventPlaces(st.Schema).Time, newest: math.NaN(), now: tx.Now()}
 	for _, r := range st.Imports {
 		if r.NewestEvent != 0 {
 			c.observe(r.NewestEvent)
@@ -39,7 +38,7 @@ func (im *Importer) newEventClock() *eventClock {
 	// The events may all be far in the future, or date from before the table was an event log.
 	var rows engine.Rows
 	if math.IsNaN(c.newest) && len(st.Blocks) > 0 &&
-		sn.ReadBlock(st.Blocks[len(st.Blocks)-1], &rows) == nil {
+		tx.Read(st.Blocks[len(st.Blocks)-1].Place, &rows) == nil {
 		for i := range rows.Len() {
 			c.observe(rows.Row(i)[c.at])
 		}
@@ -63,8 +62,8 @@ func (c *eventClock) convert(row schemas.Row) {
 
 // stampEvents converts the times of a batch of events, and fills in the missing ones. The caller
 // must hold the edit lock.
-func (b *batchWriter) stampEvents(im *Importer) {
-	c := im.newEventClock()
+func (b *batchWriter) stampEvents(tx *table.Tx) {
+	c := newEventClock(tx)
 	if c == nil {
 		return
 	}

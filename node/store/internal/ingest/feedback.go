@@ -37,7 +37,7 @@ type Outcome struct {
 	Aliases records.Aliases
 }
 
-// Taken describes the changes made by GrowByOutcomes.
+// Taken describes the changes made by QueueOutcomes.
 type Taken struct {
 	Added     [][]schemas.Row // the rows that were added for each outcome, as stored
 	Given     [][]int         // for each row in `Added`, its original index in Outcome.Rows
@@ -59,15 +59,13 @@ type Taken struct {
 	Schema *schemas.Schema
 }
 
-// GrowByOutcomes is like Store.AddOutcomes, but also adds the rows' new categories, ids and ranges
-// to the table's schema. The argument g holds the additions that were collected while the rows were
-// parsed. It may be nil.
-func (im *Importer) GrowByOutcomes(
-	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
-) (Taken, error) {
-	tx, err := im.table.Edit(context.Background())
+// QueueOutcomes stores the outcomes of predictions. See store.Store.QueueOutcomes.
+func (im *Importer) QueueOutcomes(
+	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time, stored func(Taken),
+) (wait func() (Taken, error)) {
+	tx, err := im.table.Join(context.Background())
 	if err != nil {
-		return Taken{}, err
+		return func() (Taken, error) { return Taken{}, err }
 	}
 	defer tx.Abort()
 	at = im.table.Policy().Arrival(at)
@@ -80,14 +78,18 @@ func (im *Importer) GrowByOutcomes(
 	if err == nil && plan.hasChanges() {
 		tx.LogRows()
 		plan.Matured = plan.keys.report.Matured()
+		tx.OnPublish(func() { stored(plan.Taken) })
 		err = writeFeedback(tx, plan, at)
 	} else {
 		plan.Grown = nil
 	}
-	if err != nil {
-		return Taken{}, fmt.Errorf("add feedback to %s: %w", im.table.Path(), err)
+	return func() (Taken, error) {
+		// Even ErrAnswered must wait, because it may rest on a queued outcome.
+		if err := cmp.Or(tx.Wait(), err); err != nil {
+			return Taken{}, fmt.Errorf("add feedback to %s: %w", im.table.Path(), err)
+		}
+		return plan.Taken, nil
 	}
-	return plan.Taken, nil
 }
 
 // feedbackPlan holds the planned changes to a table's feedback rows.

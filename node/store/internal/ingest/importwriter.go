@@ -76,7 +76,7 @@ func (im *Importer) beginImport(src *Source) (*fileWriter, error) {
 	f.gate = tx.NewGate(src.source())
 	f.layout = records.NewLayout(s)
 	f.keys = schemas.NewKeys(s)
-	f.clock = im.newEventClock()
+	f.clock = newEventClock(f.tx)
 	f.direction = schemas.NewRowDirection(s)
 	f.days = totals.NewDays(s, tx.Now())
 	f.owners = im.table.NewGroupOwners(s)

@@ -11,7 +11,8 @@ import (
 )
 
 // Table and Tx embed the engine's types under unexported names. Other packages can use the promoted
-// methods, but cannot reach the engine's Edit, Begin and Commit, which bypass the table's rules.
+// methods, but cannot reach the engine's Edit, Join, Begin and Commit, which bypass the table's
+// rules.
 type (
 	engineDB = engine.DB
 	engineTx = engine.Tx

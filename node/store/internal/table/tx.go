@@ -37,6 +37,15 @@ func (t *Table) Edit(ctx context.Context) (*Tx, error) {
 	return t.newTx(tx, false), nil
 }
 
+// Join is like Edit, for a small transaction that may share a sync; see engine.DB.Join.
+func (t *Table) Join(ctx context.Context) (*Tx, error) {
+	tx, err := t.engineDB.Join(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return t.newTx(tx, false), nil
+}
+
 // Begin starts a transaction for new imports. The transaction writes rows without holding the
 // table's edit lock. The rows stay invisible until the commit.
 func (t *Table) Begin() *Tx { return t.newTx(t.engineDB.Begin(), true) }
