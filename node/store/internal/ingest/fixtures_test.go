@@ -1,7 +1,9 @@
 package ingest
 
 import (
+	"context"
 	"crypto/rand"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -73,4 +75,11 @@ func reopen(t *testing.T, s *fixture) *fixture {
 	t.Helper()
 	must(t, s.Close())
 	return openFixture(t, filepath.Dir(s.Path()))
+}
+
+// Append stores a batch, and waits until it is durable.
+func (s *fixture) Append(
+	ctx context.Context, r io.Reader, src Source, token string,
+) (Appended, error) {
+	return s.QueueAppend(ctx, r, src, token, func(Appended) {})()
 }

@@ -205,8 +205,8 @@ func TestOldBackupIsRestored(t *testing.T) {
 		}
 	}
 	again := []ingest.Outcome{{ID: "p", Rows: []schemas.Row{{1, 1, 0, 1, 1}}}}
-	if _, err := s.GrowByOutcomes(nil, again, false, time.Now()); !errors.Is(err,
-		ingest.ErrAnswered) {
+	wait := s.QueueOutcomes(nil, again, false, time.Now(), func(ingest.Taken) {})
+	if _, err := wait(); !errors.Is(err, ingest.ErrAnswered) {
 		t.Errorf("answered twice: %v", err)
 	}
 }
