@@ -15,6 +15,9 @@ type node struct{ url, token string }
 
 type object = map[string]any
 
+// inputs holds the "session", "query" or "history" of a request.
+type inputs = map[string]string
+
 // An event is a row of schema.yaml. It has no time, so the node uses its own clock.
 type event struct {
 	Session string `json:"session"`
@@ -28,17 +31,15 @@ func (n node) store(e event) error {
 	return n.post("/v2/tables/events/rows", []event{e}, &struct{}{})
 }
 
-// recommend returns product ids for a session, best first. The query may be empty.
-func (n node) recommend(session, query string, parameters object) ([]string, error) {
-	input := func(name, value string) object {
-		return object{"name": name, "datatype": "BYTES", "shape": []int{1}, "data": []string{value}}
-	}
-	inputs := []object{input("session", session)}
-	if query != "" {
-		inputs = append(inputs, input("query", query))
+// recommend returns product ids, best first.
+func (n node) recommend(given inputs, parameters object) ([]string, error) {
+	var tensors []object
+	for name, value := range given {
+		tensors = append(tensors,
+			object{"name": name, "datatype": "BYTES", "shape": []int{1}, "data": []string{value}})
 	}
 	var reply struct{ Outputs [1]struct{ Data []string } }
-	err := n.post("/v2/models/browse/infer", object{"inputs": inputs, "parameters": parameters,
+	err := n.post("/v2/models/browse/infer", object{"inputs": tensors, "parameters": parameters,
 		"outputs": []object{{"name": "items"}}}, &reply)
 	return reply.Outputs[0].Data, err
 }

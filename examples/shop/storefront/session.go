@@ -16,9 +16,10 @@ type session struct {
 	id   string     // the session's name on the node; unlike the cookie, it stays on the server
 
 	Cart    []*product
-	removed []*product // taken out of the cart, and not offered there again
-	Events  []call     // the latest events, newest first
-	Request call       // the latest request for recommendations
+	Orders  [][]*product // oldest first
+	removed []*product   // taken out of the cart, and not offered there again
+	Events  []call       // the latest events, newest first
+	Request call         // the latest request for recommendations
 }
 
 // A call is a request to the node, as the page's panel shows it.
@@ -69,10 +70,14 @@ func (s *session) record(action string, p *product, query string) {
 	s.Events = slices.Insert(older, 0, timed(action, subject, start, err))
 }
 
-// recommend asks the node for products. It returns none if the node fails.
-func (s *session) recommend(purpose, query string, parameters object) (products []*product) {
+// recommend asks the node for products, apart from those that are in the cart, were bought, or are
+// listed in `omit`. A re-ranked list has these at its end. It returns none if the node fails.
+func (s *session) recommend(
+	purpose string, given inputs, parameters object, omit ...*product,
+) (products []*product) {
+	parameters["exclude"] = ids(slices.Concat(s.Cart, slices.Concat(s.Orders...), omit))
 	start := time.Now()
-	items, err := s.node.recommend(s.id, query, parameters)
+	items, err := s.node.recommend(given, parameters)
 	s.Request = timed("predict", purpose, start, err)
 	for _, id := range items {
 		if p := byID[id]; p != nil { // empty names pad a short list
@@ -88,6 +93,9 @@ func timed(action, subject string, start time.Time, err error) call {
 	}
 	return call{action, subject, time.Since(start).Seconds() * 1000, err != nil}
 }
+
+// NextOrder returns the number of the order that the cart would become, counting from 1.
+func (s *session) NextOrder() int { return len(s.Orders) + 1 }
 
 // Total returns the price of the cart in euros.
 func (s *session) Total() (euros int) {

@@ -6,6 +6,7 @@ import (
 	"log"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 )
@@ -33,7 +34,7 @@ func newShop(n node) http.Handler {
 
 func showHome(s *session, w http.ResponseWriter, r *http.Request) {
 	page := object{"Title": "Home goods", "Products": catalogue,
-		"Picks": s.recommend("next view", "", object{"k": shelf})}
+		"Picks": s.recommend("next view", inputs{"session": s.id}, object{"k": shelf})}
 	if name := r.FormValue("collection"); slices.Contains(collections, name) {
 		page["Title"], page["Collection"], page["Products"] = name, name, inCollection(name)
 	}
@@ -47,8 +48,8 @@ func showProduct(s *session, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.record("view", p, "")
-	render(s, w, "product", object{"Title": p.Name, "Product": p,
-		"Picks": s.recommend("next view", "", object{"k": shelf, "exclude": []string{p.ID}})})
+	picks := s.recommend("next view", inputs{"session": s.id}, object{"k": shelf}, p)
+	render(s, w, "product", object{"Title": p.Name, "Product": p, "Picks": picks})
 }
 
 // showSearch lets the node order the products that match by name. If none does, the node
@@ -56,15 +57,17 @@ func showProduct(s *session, w http.ResponseWriter, r *http.Request) {
 func showSearch(s *session, w http.ResponseWriter, r *http.Request) {
 	query := strings.TrimSpace(r.FormValue("q"))
 	if !strings.ContainsFunc(query, isWord) || len(query) > 300 {
-		http.Redirect(w, r, "/", http.StatusSeeOther)
+		render(s, w, "search", object{"Title": "Search", "Query": query, "Unusable": true,
+			"Picks": s.recommend("next view", inputs{"session": s.id}, object{"k": shelf})})
 		return
 	}
 	s.record("search", nil, query)
 	matches := named(query)
 	page := object{"Title": "Search", "Query": query, "Products": matches}
+	given := inputs{"session": s.id, "query": query}
 	if len(matches) == 0 {
-		page["Picks"] = s.recommend("search words", query, object{"k": 2 * shelf})
-	} else if best := s.recommend("re-rank", query, object{"rerank": ids(matches)}); best != nil {
+		page["Picks"] = s.recommend("search words", given, object{"k": 2 * shelf})
+	} else if best := s.recommend("re-rank", given, object{"rerank": ids(matches)}); best != nil {
 		page["Products"] = best
 	}
 	render(s, w, "search", page)
@@ -73,10 +76,24 @@ func showSearch(s *session, w http.ResponseWriter, r *http.Request) {
 // isWord reports whether r can be part of a word. A node refuses a search event without words.
 func isWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
+// showCart divides the shelf among the cart's newest products. It does not send the session, in
+// which the latest product dominates and a removed one still counts as an interest.
 func showCart(s *session, w http.ResponseWriter, _ *http.Request) {
-	known := ids(slices.Concat(s.Cart, s.removed))
-	render(s, w, "cart", object{"Title": "Your cart", "Picks": s.recommend("purchase", "",
-		object{"k": shelf, "target": "purchase", "exclude": known})})
+	newest := ids(s.Cart[max(len(s.Cart)-shelf, 0):])
+	if len(newest) == 0 {
+		newest = []string{""} // an empty history gets popular products
+	}
+	var picks []*product
+	for i, id := range slices.Backward(newest) {
+		share := (shelf - len(picks)) / (i + 1)
+		more := s.recommend("goes with the cart", inputs{"history": id},
+			object{"k": share, "target": "purchase"}, slices.Concat(s.removed, picks)...)
+		if more == nil {
+			break
+		}
+		picks = append(picks, more...)
+	}
+	render(s, w, "cart", object{"Title": "Your cart", "Picks": picks})
 }
 
 // changeCart adds or removes a product. The cart holds each product once.
@@ -92,21 +109,32 @@ func changeCart(s *session, w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, "/cart", http.StatusSeeOther)
 }
 
+// checkOut places an order. The form has the order's number, so a double click buys once.
 func checkOut(s *session, w http.ResponseWriter, r *http.Request) {
-	if len(s.Cart) == 0 {
+	number, _ := strconv.Atoi(r.FormValue("order")) // 0 matches no order
+	switch {
+	case number > 0 && number == len(s.Orders):
+		http.Redirect(w, r, "/thanks?repeated", http.StatusSeeOther)
+	case number == s.NextOrder() && len(s.Cart) > 0:
+		for _, p := range s.Cart {
+			s.record("purchase", p, "")
+		}
+		s.Orders = append(s.Orders, s.Cart)
+		s.Cart = nil
+		http.Redirect(w, r, "/thanks", http.StatusSeeOther)
+	default:
+		http.Redirect(w, r, "/cart", http.StatusSeeOther)
+	}
+}
+
+func showThanks(s *session, w http.ResponseWriter, r *http.Request) {
+	if len(s.Orders) == 0 {
 		http.Redirect(w, r, "/cart", http.StatusSeeOther)
 		return
 	}
-	for _, p := range s.Cart {
-		s.record("purchase", p, "")
-	}
-	s.Cart = nil
-	http.Redirect(w, r, "/thanks", http.StatusSeeOther)
-}
-
-func showThanks(s *session, w http.ResponseWriter, _ *http.Request) {
-	render(s, w, "thanks", object{"Title": "Thank you",
-		"Picks": s.recommend("next view", "", object{"k": shelf, "only_new": true})})
+	picks := s.recommend("next view", inputs{"session": s.id}, object{"k": shelf, "only_new": true})
+	render(s, w, "thanks", object{"Title": "Thank you", "Order": s.Orders[len(s.Orders)-1],
+		"Repeated": r.URL.Query().Has("repeated"), "Picks": picks})
 }
 
 func render(s *session, w http.ResponseWriter, name string, page object) {

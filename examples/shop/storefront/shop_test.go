@@ -100,6 +100,11 @@ func TestShopWithARealNode(t *testing.T) {
 			expect("picks", ids(inCollection(collection))...)
 	}
 	ann.get("/search?q=...").expect("picks", ids(inCollection("Coffee"))...)
+	for _, query := range []string{"na", "none", "null"} {
+		if strings.Contains(newVisitor(t, shop).get("/search?q="+query).page, ">failed<") {
+			t.Errorf("the node refuses a search for %q", query)
+		}
+	}
 
 	ann.post("/cart", "add=rug").post("/cart", "remove=rug").post("/cart", "add=teapot")
 	if picks := ann.section("picks"); !slices.Contains(picks, "teacup") ||
@@ -107,19 +112,101 @@ func TestShopWithARealNode(t *testing.T) {
 		!strings.Contains(ann.page, "Total €48") {
 		t.Errorf("a cart with a teapot gets %v:\n%s", picks, ann.page)
 	}
-	ann.post("/checkout", "").expect("picks", ids(catalogue)...)
+	ann.post("/checkout", "order=1").expect("picks", ids(catalogue)...)
 	if !strings.Contains(ann.page, "purchase</b> <span>Stoneware teapot") ||
 		!strings.Contains(ann.get("/cart").page, "Your cart is empty") {
 		t.Errorf("after the checkout:\n%s", ann.page)
 	}
+	t.Run("own products", func(t *testing.T) { testOwnProductsAreNotOffered(t, shop) })
+	t.Run("remove", func(t *testing.T) { testCartShelfReactsToRemove(t, shop) })
+}
+
+func testOwnProductsAreNotOffered(t *testing.T, shop *httptest.Server) {
+	v := newVisitor(t, shop)
+	own := []string{"mug", "dripper", "kettle"}
+	for _, id := range own {
+		v.get("/products/"+id).post("/cart", "add="+id)
+	}
+	visit := func(when string) {
+		for _, path := range []string{"/", "/?collection=Coffee", "/products/press", "/cart",
+			"/search?q=espresso", "/search?q=...", "/thanks"} {
+			picks := v.get(path).section("picks")
+			if len(picks) == 0 ||
+				slices.ContainsFunc(picks, func(id string) bool { return slices.Contains(own, id) }) {
+				t.Errorf("%s, %s offers %v", when, path, picks)
+			}
+		}
+	}
+	visit("before the checkout")
+	v.post("/checkout", "order=1")
+	visit("after the checkout")
+}
+
+// After Remove, the shelf changes, and no longer has the removed product's companion.
+func testCartShelfReactsToRemove(t *testing.T, shop *httptest.Server) {
+	for _, c := range []struct{ add, remove string }{{"teapot", "teapot"}, {"mug robe", "robe"},
+		{"mug robe", "mug"}, {"fig desklamp", "fig"}, {"pan armchair notebook", "pan"},
+		{"pan armchair notebook", "armchair"}} {
+		v := newVisitor(t, shop)
+		for id := range strings.FieldsSeq(c.add) {
+			v.get("/products/"+id).post("/cart", "add="+id)
+		}
+		before := v.section("picks")
+		after := v.post("/cart", "remove="+c.remove).section("picks")
+		if len(after) != shelf || slices.Equal(after, before) || slices.Contains(after, c.remove) ||
+			slices.Contains(after, byID[c.remove].goesWith) {
+			t.Errorf("%+v changes the shelf from %v to %v", c, before, after)
+		}
+	}
+}
+
+// shopWithoutNode returns a shop whose node fails every request.
+func shopWithoutNode(t *testing.T) *httptest.Server {
+	broken := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(broken.Close)
+	shop := httptest.NewServer(newShop(node{url: broken.URL}))
+	t.Cleanup(shop.Close)
+	return shop
+}
+
+func TestDoubleClickBuysOnceAndSaysSo(t *testing.T) {
+	v := newVisitor(t, shopWithoutNode(t))
+	for i, id := range []string{"mug", "rug"} {
+		button := regexp.MustCompile(`name="order" value="(\d+)"`).
+			FindStringSubmatch(v.post("/cart", "add="+id).page)
+		first := v.post("/checkout", "order="+button[1]).page
+		v.post("/checkout", "order="+button[1])
+		if strings.Contains(first, "only once") || !strings.Contains(v.page, "only once") ||
+			!slices.Equal(v.section("order"), []string{id}) ||
+			strings.Count(v.page, ">purchase</b>") != i+1 {
+			t.Errorf("after a double click:\n%s", v.page)
+		}
+	}
+	v.post("/cart", "add=fig").post("/checkout", "order=2")
+	if !strings.Contains(v.get("/cart").page, "Total €") {
+		t.Error("the form of an earlier order buys the new cart")
+	}
+}
+
+func TestOnlyBuyersAreThanked(t *testing.T) {
+	v := newVisitor(t, shopWithoutNode(t))
+	for _, page := range []string{v.get("/thanks").page, v.get("/thanks?repeated").page,
+		v.post("/checkout", "").page, v.post("/checkout", "order=1").page} {
+		if strings.Contains(page, "Thank you") || !strings.Contains(page, "Your cart is empty") {
+			t.Errorf("a guest who bought nothing sees:\n%s", page)
+		}
+	}
+}
+
+func TestSearchWithoutWordsSaysSo(t *testing.T) {
+	v := newVisitor(t, shopWithoutNode(t)).get("/search?q=???")
+	if !strings.Contains(v.page, "Search for one or a few words") {
+		t.Error(v.page)
+	}
 }
 
 func TestShopWorksWhileTheNodeFails(t *testing.T) {
-	broken := httptest.NewServer(http.NotFoundHandler())
-	defer broken.Close()
-	shop := httptest.NewServer(newShop(node{url: broken.URL}))
-	defer shop.Close()
-	v := newVisitor(t, shop)
+	v := newVisitor(t, shopWithoutNode(t))
 	if got := v.get("/search?q=oak").section("results"); !slices.Equal(got, ids(named("oak"))) ||
 		!strings.Contains(v.page, ">failed<") {
 		t.Errorf("results %v:\n%s", got, v.page)
@@ -128,7 +215,7 @@ func TestShopWorksWhileTheNodeFails(t *testing.T) {
 		t.Error("the query is not escaped")
 	}
 	v.post("/cart", "add=mug").post("/cart", "add=mug").post("/cart", "add=no&remove=rug")
-	if !strings.Contains(v.page, "Total €18") || !strings.Contains(v.post("/checkout", "").page,
+	if !strings.Contains(v.page, "Total €18") || !strings.Contains(v.post("/checkout", "order=1").page,
 		"Thank you") {
 		t.Errorf("the checkout failed:\n%s", v.page)
 	}
