@@ -17,8 +17,8 @@ import (
 //go:embed schema.yaml
 var schema string
 
-// startFederation runs choir up in dir, and returns the first shop's node once it serves the model.
-// A real shop needs none of this, because its node is already running.
+// startFederation runs choir up in dir, and returns the first shop's node once it serves the model
+// and has the catalogue. A real shop only posts its catalogue, because its node is already running.
 func startFederation(
 	ctx context.Context, dir, choir string, seed uint64,
 ) (n node, stop func(), err error) {
@@ -55,7 +55,12 @@ func startFederation(
 		stop()
 		return n, nil, err
 	}
-	return node{first.URL, strings.TrimSpace(string(token))}, stop, nil
+	n = node{first.URL, strings.TrimSpace(string(token))}
+	if err := n.setCatalogue(catalogue); err != nil {
+		stop()
+		return n, nil, err
+	}
+	return n, stop, nil
 }
 
 // writeFederation writes the files that choir up reads.

@@ -31,6 +31,16 @@ func (n node) store(e event) error {
 	return n.post("/v2/tables/events/rows", []event{e}, &struct{}{})
 }
 
+// setCatalogue tells the node each product's title and collection, so that requests can filter by
+// collection. The catalogue stays on the node.
+func (n node) setCatalogue(products []*product) error {
+	var rows []object
+	for _, p := range products {
+		rows = append(rows, object{"id": p.ID, "title": p.Name, "collection": p.Collection})
+	}
+	return n.post("/v2/tables/events/catalogue?replace", rows, &struct{}{})
+}
+
 // recommend returns product ids, best first.
 func (n node) recommend(given inputs, parameters object) ([]string, error) {
 	var tensors []object

@@ -48,7 +48,8 @@ func showProduct(s *session, w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.record("view", p, "")
-	picks := s.recommend("next view", inputs{"session": s.id}, object{"k": shelf}, p)
+	picks := s.recommend("next view in "+p.Collection, inputs{"session": s.id},
+		object{"k": shelf, "only": object{"collection": p.Collection}}, p)
 	render(s, w, "product", object{"Title": p.Name, "Product": p, "Picks": picks})
 }
 

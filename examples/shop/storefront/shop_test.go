@@ -117,8 +117,21 @@ func TestShopWithARealNode(t *testing.T) {
 		!strings.Contains(ann.get("/cart").page, "Your cart is empty") {
 		t.Errorf("after the checkout:\n%s", ann.page)
 	}
+	t.Run("similar items", func(t *testing.T) { testSimilarItemsFillTheShelf(t, shop) })
 	t.Run("own products", func(t *testing.T) { testOwnProductsAreNotOffered(t, shop) })
 	t.Run("remove", func(t *testing.T) { testCartShelfReactsToRemove(t, shop) })
+}
+
+// Without the filter, a moka pot would bring up its companion, which belongs to another collection.
+func testSimilarItemsFillTheShelf(t *testing.T, shop *httptest.Server) {
+	v := newVisitor(t, shop)
+	for _, p := range catalogue {
+		picks := v.get("/products/" + p.ID).section("picks")
+		if len(picks) != shelf || slices.ContainsFunc(picks,
+			func(id string) bool { return id == p.ID || byID[id].Collection != p.Collection }) {
+			t.Errorf("items similar to %s are %v", p.ID, picks)
+		}
+	}
 }
 
 func testOwnProductsAreNotOffered(t *testing.T, shop *httptest.Server) {
