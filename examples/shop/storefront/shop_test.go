@@ -140,12 +140,12 @@ func testOwnProductsAreNotOffered(t *testing.T, shop *httptest.Server) {
 	for _, id := range own {
 		v.get("/products/"+id).post("/cart", "add="+id)
 	}
+	isOwn := func(id string) bool { return slices.Contains(own, id) }
 	visit := func(when string) {
 		for _, path := range []string{"/", "/?collection=Coffee", "/products/press", "/cart",
 			"/search?q=espresso", "/search?q=...", "/thanks"} {
 			picks := v.get(path).section("picks")
-			if len(picks) == 0 ||
-				slices.ContainsFunc(picks, func(id string) bool { return slices.Contains(own, id) }) {
+			if len(picks) == 0 || slices.ContainsFunc(picks, isOwn) {
 				t.Errorf("%s, %s offers %v", when, path, picks)
 			}
 		}
@@ -228,8 +228,8 @@ func TestShopWorksWhileTheNodeFails(t *testing.T) {
 		t.Error("the query is not escaped")
 	}
 	v.post("/cart", "add=mug").post("/cart", "add=mug").post("/cart", "add=no&remove=rug")
-	if !strings.Contains(v.page, "Total €18") || !strings.Contains(v.post("/checkout", "order=1").page,
-		"Thank you") {
+	if !strings.Contains(v.page, "Total €18") ||
+		!strings.Contains(v.post("/checkout", "order=1").page, "Thank you") {
 		t.Errorf("the checkout failed:\n%s", v.page)
 	}
 }

@@ -18,8 +18,8 @@ import (
 //     Any other holder of the edit lock first drains the queue.
 //   - At most one record is not synced, so a power cut cannot leave an intact record after a torn
 //     one. readJournal would take that for damage.
-//   - If the journal fails, a checkpoint saves the queued commits. If that fails too, they all fail,
-//     and nothing has changed.
+//   - If the journal fails, a checkpoint saves the queued commits. If that fails too, they all
+//     fail, and nothing has changed.
 
 // groupBytes limits the size of the blobs that one group holds in memory.
 const groupBytes = 4 * unsavedBytes
