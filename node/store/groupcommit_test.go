@@ -17,6 +17,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -85,6 +87,36 @@ func TestWaitingWritersShareOneSync(t *testing.T) {
 		t.Errorf("%d syncs; the batches saw revisions %v", syncs, published)
 	}
 	wantOrders(t, s, numbersFrom(0, 16)...)
+}
+
+// Time is virtual. A sync takes 10 ms, and a client needs 1 ms between two posts.
+func TestSlowDiskServesAllClientsInEachSync(t *testing.T) {
+	const rounds = 6
+	for clients, limit := range map[int]time.Duration{1: rounds * 11, 16: (rounds + 2) * 11} {
+		synctest.Test(t, func(t *testing.T) {
+			s := journalledStore(t, orderKey)
+			s.db().SetSyncJournal(func(*os.File) error {
+				<-time.After(10 * time.Millisecond)
+				return nil
+			})
+			began := time.Now()
+			var wg sync.WaitGroup
+			for client := range clients {
+				wg.Go(func() {
+					for round := range rounds {
+						<-time.After(time.Millisecond)
+						if err := errorOf(queueOrder(t, s, 1+round*clients+client)); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+			}
+			wg.Wait()
+			if took := time.Since(began); took > limit*time.Millisecond {
+				t.Errorf("%d clients take %v, want at most %d ms", clients, took, limit)
+			}
+		})
+	}
 }
 
 func TestRetryWaitsForTheFirstAttempt(t *testing.T) {

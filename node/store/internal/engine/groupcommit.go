@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"sync"
+	"time"
 
 	"choir.example/privacy/seal"
 )
@@ -28,7 +29,9 @@ const groupBytes = 4 * unsavedBytes
 type commitQueue struct {
 	// syncing has capacity 1, and serves as the lock for saving and publishing groups. Acquire it
 	// after the edit lock and before DB.writes.
-	syncing chan struct{}
+	syncing  chan struct{}
+	lastSync lastSync      // guarded by syncing
+	joined   chan struct{} // has capacity 1; signalled when a commit is queued
 
 	mu     sync.Mutex // guards the fields below, and a group until it is closed
 	groups []*group   // oldest first; at most one that is being synced, and one that is forming
@@ -108,6 +111,7 @@ func (tx *Tx) enqueue(next *State, added, removed []entry) bool {
 	j.next = end
 	tx.keepInMemory(added, removed)
 	tx.awaited = g
+	q.signalJoin()
 	return true
 }
 
@@ -181,11 +185,13 @@ func (g *group) isDone() bool {
 // succeeded. The caller must hold commitQueue.syncing.
 func (db *DB) syncOldest() bool {
 	q := &db.queue
+	q.gather()
 	q.mu.Lock()
 	g := q.groups[0]
 	g.closed = true
 	failed := q.failed
 	q.mu.Unlock()
+	began := time.Now()
 	// A failed sync is never repeated, because the system may have dropped the unwritten pages. The
 	// checkpoint that follows reports the error if the problem persists.
 	if failed || db.writeRecord(g) != nil {
@@ -194,6 +200,7 @@ func (db *DB) syncOldest() bool {
 		q.failed = true
 		return false
 	}
+	q.lastSync = lastSync{ended: time.Now(), took: time.Since(began), writers: q.queued()}
 	q.finishOldest(nil)
 	return true
 }

@@ -53,7 +53,7 @@ func newDB(path string, cfg Config) *DB {
 		changed: cmp.Or(cfg.Changes, make(chan struct{}, 1)),
 		maxSize: maxStoreSize(), edits: make(chan struct{}, 1), snapshots: map[*Snapshot]struct{}{},
 		unsaved: map[uint64][]byte{}, epoch: newEpoch(), syncJournal: syncData,
-		queue: commitQueue{syncing: make(chan struct{}, 1)}}
+		queue: commitQueue{syncing: make(chan struct{}, 1), joined: make(chan struct{}, 1)}}
 	if db.now == nil {
 		db.now = time.Now
 	}
