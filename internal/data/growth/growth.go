@@ -35,10 +35,12 @@ type Growth struct {
 	places       []int
 	// features caches the schema's number of features. It is 0 if that number must be recomputed.
 	features int
-	// words maps each column's known categories or ids to the numbers that represent them in a row.
-	// A column's map is built on demand.
-	words []map[string]float64
-	// scans counts the linear searches that lookUp has made instead of building such a map.
+	// indexes holds, by column, the indexes of `from` that g has taken from the vocabularies.
+	vocabularies *Vocabularies
+	indexes      []*index
+	// added maps the words that g has added to each column to their numbers in a row.
+	added []map[string]float64
+	// scans counts the linear searches that lookUp has made instead of building an index.
 	scans int
 	// `unknown` holds a count for each column. It is the number of values that were read as missing
 	// because they could not be added to the schema.
@@ -78,36 +80,37 @@ type nullWords struct {
 var ErrStrict = errors.New("the schema does not have grow: true")
 
 // New returns a Growth that starts from s, which must be valid. It never modifies s.
-func New(s *schemas.Schema) *Growth {
+func New(s *schemas.Schema) *Growth { return new(Vocabularies).growth(s) }
+
+// NewShared is like New, but shares the vocabularies with the table's other writers.
+func NewShared(s *schemas.Schema, v *Vocabularies) *Growth {
+	g := v.growth(s)
+	g.scans = maxScans // the indexes will be used again
+	return g
+}
+
+func (v *Vocabularies) growth(s *schemas.Schema) *Growth {
 	own := *s
 	own.Columns = slices.Clone(s.Columns)
 	for k := range own.Columns {
 		own.Columns[k].Categories = slices.Clip(own.Columns[k].Categories)
 	}
-	return &Growth{from: s, schema: &own, places: schemas.Places(s),
-		words: make([]map[string]float64, len(s.Columns)), unknown: make([]int, len(s.Columns)),
-		nulls: make([]nullWords, len(s.Columns))}
+	n := len(s.Columns)
+	return &Growth{from: s, schema: &own, places: schemas.Places(s), vocabularies: v,
+		indexes: make([]*index, n), added: make([]map[string]float64, n), unknown: make([]int, n),
+		nulls: make([]nullWords, n)}
 }
 
-// Recycle gives a new Growth those indexes of a finished one that still apply. Indexing a large
-// catalogue takes much longer than reading a few rows. `finished` may be nil.
-func Recycle(g, finished *Growth) {
-	if finished == nil || len(finished.words) != len(g.words) ||
-		finished.schema.FoldWidth != g.schema.FoldWidth {
-		return
+// Finish validates the grown schema. g must read no values afterwards.
+func Finish(g *Growth) error {
+	for k := range g.schema.Columns {
+		g.vocabularies.keepSpare(&g.schema.Columns[k])
 	}
-	for k := range g.words {
-		c, old := &g.schema.Columns[k], &finished.schema.Columns[k]
-		if finished.words[k] == nil || c.Kind != old.Kind || len(c.Categories) != len(old.Categories) ||
-			schemas.Folds(g.schema, c) != schemas.Folds(finished.schema, old) {
-			continue
-		}
-		if len(c.Categories) > 0 && &c.Categories[0] == &old.Categories[0] ||
-			slices.Equal(c.Categories, old.Categories) {
-			g.words[k], finished.words[k] = finished.words[k], nil
-		}
-	}
+	return schemas.ValidateGrown(g.schema, g.from)
 }
+
+// StartedFrom reports whether g started from s itself, so that its rows need no Rebase.
+func StartedFrom(g *Growth, s *schemas.Schema) bool { return g.from == s }
 
 // Schema returns the growing schema. It changes in place while values are read.
 func (g *Growth) Schema() *schemas.Schema { return g.schema }
@@ -173,9 +176,9 @@ func (g *Growth) rollback() {
 			g.unknown[s.k]--
 		}
 		for _, word := range c.Categories[len(s.was.Categories):] {
-			delete(g.words[s.k], word)
+			delete(g.added[s.k], word)
 			if schemas.Folds(g.schema, c) {
-				delete(g.words[s.k], schemas.FoldedIn(g.schema, word))
+				delete(g.added[s.k], schemas.FoldedIn(g.schema, word))
 			}
 			g.features = 0
 		}
@@ -230,37 +233,26 @@ func wordIn(v any) (text string, ok bool) {
 	return text, text != ""
 }
 
-// index returns a map from each word in the vocabulary of column k to the number that represents it
-// in a row. If the column ignores case, the map also contains the case-folded words.
-func (g *Growth) index(k int) map[string]float64 {
-	if g.words[k] != nil {
-		return g.words[k]
+const maxScans = 16
+
+// lookUp returns the number that represents a text in column k. It needs an index only after a few
+// lookups, because indexing a long list costs far more than reading one row.
+func (g *Growth) lookUp(k int, text string) (x float64, known bool) {
+	c := &g.from.Columns[k]
+	if x, known = g.added[k][text]; known {
+		return x, true
 	}
-	c := &g.schema.Columns[k]
-	words := make(map[string]float64, len(c.Categories))
-	if schemas.Folds(g.schema, c) {
-		// Iterate backwards, so that the first category wins if several differ only in case.
-		for i, word := range slices.Backward(c.Categories) {
-			words[schemas.FoldedIn(g.schema, word)] = float64(i)
+	if g.indexes[k] == nil {
+		if g.scans < maxScans && !schemas.Folds(g.from, c) {
+			g.scans++
+			return scan(c, text)
 		}
+		g.indexes[k] = g.vocabularies.indexOf(g.from, c)
 	}
-	for i, word := range c.Categories {
-		words[schemas.Composed(word)] = valueOf(c, i)
-	}
-	g.words[k] = words
-	return words
+	return g.indexes[k].find(c, text)
 }
 
-// lookUp returns the entry for a text in the index of column k. It builds the index only after a
-// few lookups, because indexing a long list costs far more than reading one posted row.
-func (g *Growth) lookUp(k int, text string) (x float64, known bool) {
-	const maxScans = 16
-	c := &g.schema.Columns[k]
-	if g.words[k] != nil || g.scans == maxScans || schemas.Folds(g.schema, c) {
-		x, known = g.index(k)[text]
-		return x, known
-	}
-	g.scans++
+func scan(c *schemas.Column, text string) (x float64, known bool) {
 	i := slices.Index(c.Categories, text)
 	if i < 0 {
 		i = slices.IndexFunc(c.Categories,
@@ -392,7 +384,7 @@ func (g *Growth) countUnknown(k int) (missing float64) {
 // capacity returns how many more entries fit in a column's vocabulary.
 func (g *Growth) capacity(c *schemas.Column) int {
 	if c.Kind == schemas.ID {
-		return schemas.MaxNames - len(c.Categories)
+		return schemas.MaxListed(g.schema, c) - len(c.Categories)
 	}
 	room := schemas.MaxCategories - len(c.Categories)
 	if c.Name == g.schema.Label || g.schema.Image != nil {
@@ -409,14 +401,16 @@ func (g *Growth) capacity(c *schemas.Column) int {
 func (g *Growth) add(k int, word string) float64 {
 	c := g.edit(k)
 	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
+	if g.added[k] == nil {
+		g.added[k] = map[string]float64{}
+		g.vocabularies.takeSpare(c)
+	}
 	if schemas.Folds(g.schema, c) {
 		word = strings.Join(strings.Fields(word), " ")
-		g.words[k][schemas.FoldedIn(g.schema, word)] = x
+		g.added[k][schemas.FoldedIn(g.schema, word)] = x
 	}
 	c.Categories = append(c.Categories, word)
-	if g.words[k] != nil {
-		g.words[k][word] = x
-	}
+	g.added[k][word] = x
 	if c.Kind == schemas.ID {
 		c.Max = x
 		g.raiseHistories(c)
@@ -510,7 +504,8 @@ func (g *Growth) Rebase(
 		!slices.EqualFunc(onto.Columns, g.from.Columns, extends)) {
 		return nil, nil, errors.New("the schema was changed concurrently")
 	}
-	next = New(onto)
+	next = g.vocabularies.growth(onto)
+	next.scans = g.scans
 	copy(next.unknown, g.unknown)
 	copy(next.nulls, g.nulls)
 	return next, func(row schemas.Row) error {
@@ -531,17 +526,14 @@ func (g *Growth) Rebase(
 func (g *Growth) Outdated(later *schemas.Schema) bool {
 	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
 		func(c, was schemas.Column) bool {
-			n := min(len(c.Categories), len(was.Categories))
-			return slices.Equal(c.Categories[:n], was.Categories)
+			return schemas.StartsWith(c.Categories, was.Categories)
 		})
 }
 
 // extends reports whether column c could be a later version of the column `was`. It allows only
 // differences that result from adding or removing rows, such as new categories or a wider range.
 func extends(c, was schemas.Column) bool {
-	n := len(was.Categories)
-	if !c.Hashed && n <= len(c.Categories) && slices.EqualFunc(c.Categories[:n], was.Categories,
-		func(word, old string) bool { return word == old || schemas.IsPlaceholder(word) }) {
+	if !c.Hashed && continues(c.Categories, was.Categories) {
 		c.Categories, c.LongTail = was.Categories, was.LongTail
 		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)
 	}
@@ -549,6 +541,13 @@ func extends(c, was schemas.Column) bool {
 	// imported.
 	c.Zone = was.Zone
 	return reflect.DeepEqual(c, was)
+}
+
+// continues reports whether a list starts with the old words, or with placeholders for them.
+func continues(list, old []string) bool {
+	same := func(word, was string) bool { return word == was || schemas.IsPlaceholder(word) }
+	return schemas.StartsWith(list, old) ||
+		len(old) <= len(list) && slices.EqualFunc(list[:len(old)], old, same)
 }
 
 // adopt converts the values of column k in place, from their encoding in the schema `from` to their

@@ -406,9 +406,10 @@ func (d *drafter) add(name string, among int) *profile {
 	d.columns, p.line = append(d.columns, p), &d.line
 	p.kind = d.choices.kindOf(name)
 	p.namedAsTime = d.namesTime(p)
+	p.isLabel = SameName(name, d.options.Label)
 	p.hidesRemarks = isMeasured(p.kind) ||
 		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
-	if SameName(name, d.options.Label) && !d.choices.Filled { // with Filled, omitted means false
+	if p.isLabel && !d.choices.Filled { // with Filled, omitted means false
 		p.pending, p.pendingRows = d.choices.Pending, map[string]int{}
 	}
 	if d.keepsValues {

@@ -221,7 +221,7 @@ func (g *eventGuess) searches() bool {
 func (g *eventGuess) findItem() *profile {
 	possible := func(p *profile) bool {
 		h := p.header
-		return len(p.words) >= minItems && !p.unique && !h.Thing() && !h.Time && !h.Reference &&
+		return len(p.items()) >= minItems && !p.unique && !h.Thing() && !h.Time && !h.Reference &&
 			!p.aboutPeople() && (!p.fits(schemas.Numeric) || p.whole && !p.longNumbers())
 	}
 	if g.options.Label != "" {

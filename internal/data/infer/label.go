@@ -69,6 +69,9 @@ func (d *drafter) convertLabel(p *profile) error {
 		}
 	}
 	items := p.event == itemRole || d.holdsItems(p) && d.isInteractionLog(p)
+	if items {
+		p.words = p.items()
+	}
 	if items && p.personal == unsharedValues && d.how.Positive == "" {
 		p.personal = "" // in a short log, most items have a single buyer
 	}

@@ -45,6 +45,10 @@ type profile struct {
 	line     *int               // line number of the current row
 	cell     string             // the value in the current row, for a supportCounter
 
+	// manyItems continues `words` beyond its limit, if the column is the label or names items.
+	manyItems *itemCounts
+	isLabel   bool // whether the caller named the column as the label
+
 	values int // number of non-missing values
 	// nullWords is the number of cells that hold a missing-value marker such as NA. These cells are
 	// treated as missing unless the column is a category. They are also counted in `values`.
@@ -129,10 +133,8 @@ const (
 	// maxWordBytes is the memory limit for the distinct values of one column. It is low enough that
 	// a schema file that lists all these values can still be loaded.
 	maxWordBytes = 2 << 20
-	// A recommender lists its whole catalogue. An item column therefore gets several columns' shares
-	// of the total, up to the size of a job's schema.
-	maxItemBytes = 3 << 20
-	itemShares   = 8
+	// An item column gets several columns' shares of the total, up to the size of a job's list.
+	itemShares = 8
 	// wordOverhead is the estimated memory use in bytes of a distinct value, apart from its text.
 	wordOverhead     = 16
 	maxCategoryBytes = 200   // maximum length of a category
@@ -146,7 +148,7 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 		unique: true, whole: true, rising: true, bare: true, line: new(int), low: math.Inf(1),
 		high: math.Inf(-1), last: math.Inf(-1), offsets: offsets{}, score: math.NaN()}
 	if p.header.Item {
-		p.bytesLeft = min(maxItemBytes, itemShares*maxWordBytesTotal/among)
+		p.bytesLeft = min(schemas.MaxListBytes, itemShares*maxWordBytesTotal/among)
 	}
 	for _, c := range []schemas.Column{
 		{Kind: schemas.Boolean},
@@ -241,6 +243,9 @@ func (p *profile) countCharacters(text string) {
 
 // countWord counts an occurrence of a value. It discards all counts when a size limit is exceeded.
 func (p *profile) countWord(text string) {
+	if p.manyItems != nil {
+		p.manyItems.add(text)
+	}
 	if p.words == nil {
 		return
 	}
@@ -250,8 +255,13 @@ func (p *profile) countWord(text string) {
 		p.words[strings.Clone(text)], p.unique = n+1, false
 		return
 	}
-	if p.bytesLeft -= len(text) + wordOverhead; p.bytesLeft < 0 ||
-		p.longValues > fewIDs+p.values/valuesPerNonNumber || len(p.words) == schemas.MaxNames {
+	p.bytesLeft -= len(text) + wordOverhead
+	tooLong := p.longValues > fewIDs+p.values/valuesPerNonNumber
+	if p.bytesLeft < 0 || tooLong || len(p.words) == schemas.MaxNames {
+		if !tooLong && (p.header.Item || p.isLabel) {
+			p.manyItems = newItemCounts(p.words)
+			p.manyItems.add(text)
+		}
 		p.words = nil
 		return
 	}

@@ -64,7 +64,7 @@ func (d *drafter) itemColumn() *profile {
 	var named, others []*profile
 	for _, p := range d.columns {
 		switch {
-		case !p.repeats() || p.words == nil || p.personal != "":
+		case !p.repeats() || p.items() == nil || p.personal != "":
 		case p.namesItems():
 			named = append(named, p)
 		case !p.header.Thing():
@@ -75,7 +75,7 @@ func (d *drafter) itemColumn() *profile {
 		func(p *profile) bool { return !p.header.ID }); len(ids) > 0 {
 		named = ids // prefer item ids to item names
 	}
-	slices.SortStableFunc(named, func(a, b *profile) int { return len(b.words) - len(a.words) })
+	slices.SortStableFunc(named, func(a, b *profile) int { return len(b.items()) - len(a.items()) })
 	if len(named) == 0 && len(d.columns) <= narrowLog {
 		switch {
 		case len(others) == 1:

@@ -14,7 +14,7 @@ import (
 //
 //   - values that `set` lists
 //   - values that three owners have and that do not look personal; an input's values must also be
-//     frequent
+//     frequent. Of those, it keeps the most frequent ones that fit in a job.
 //
 // The `rows` function must pass every row of the table to its callback. ToShare calls `rows` at
 // most once. The result never contains the placeholders of removed values, even if `set` is the
@@ -154,12 +154,20 @@ func (t *tally) inspect(
 func (t *tally) shared(c *schemas.Column, label bool, minRows int) (words []string) {
 	useful := func(w wordTally) bool { return !w.set && (label || w.rows >= minRows) }
 	p, personal := t.inspect(c, label, useful)
+	var further []string
 	for i, word := range c.Categories {
-		if w := t.words[i]; w.set || i == 0 ||
-			!personal && useful(w) &&
-				p.mayDisclose(word, t.signIns.count(w.support), MinDraftOwners, label) {
+		switch w := t.words[i]; {
+		case w.set || i == 0:
 			words = append(words, word)
+		case !personal && useful(w) &&
+			p.mayDisclose(word, t.signIns.count(w.support), MinDraftOwners, label):
+			further = append(further, word)
 		}
 	}
-	return words
+	keep := map[string]bool{}
+	further = schemas.BestThatFit(words, further, func(word string) int { return p.words[word] })
+	for _, word := range slices.Concat(words, further) {
+		keep[word] = true
+	}
+	return slices.DeleteFunc(slices.Clone(c.Categories), func(word string) bool { return !keep[word] })
 }

@@ -13,7 +13,8 @@ import (
 // A label is usable if at most one row in this many has a value that its schema withholds.
 const rowsPerUnlisted = 10
 
-// withhold is the last step of a draft. It applies mayDisclose to every list in the schema.
+// withhold is the last step of a draft. It applies mayDisclose to every list in the schema, and
+// then limits the number of items.
 func (c *collection) withhold(all *drafter, out *Draft) error {
 	s, owner := out.Schema, all.suggestOwner(out.Schema)
 	var lists []*profile
@@ -49,6 +50,9 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 	}
 	for _, p := range lists {
 		c.withholdFrom(out, p, counter)
+	}
+	if s.Baskets {
+		listFrequentItems(out, c.column(s.Label).all)
 	}
 	return nil
 }

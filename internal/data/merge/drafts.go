@@ -92,6 +92,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 	}
 	m.chooseNumber()
 	m.mergeSplitBy()
+	m.limitItems()
 	fitHistories(m.out)
 	return m.out, m.warnings, m.out.Validate()
 }

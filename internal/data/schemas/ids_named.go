@@ -13,8 +13,24 @@ import (
 // Ids may be strings, such as u247 or SKU-12. They are converted to numbers either by their
 // position in the schema's list or by hashing.
 
-// MaxNames is the maximum number of ids that a column may list.
+// MaxNames is the maximum number of ids that a column may list, except for a table's items.
 const MaxNames = 1 << 16
+
+// MaxListed returns the number of ids that column c of s may list. A growing table of events or
+// purchases lists every item in its rows. A job's schema never grows, so it has at most MaxNames.
+func MaxListed(s *Schema, c *Column) int {
+	if s.Grow && c.Name == s.Label && PurchaseHistory(s) != nil {
+		return MaxID
+	}
+	return MaxNames
+}
+
+// StartsWith reports whether a list begins with the given entries. It takes constant time if the
+// list was made by appending to them in place.
+func StartsWith(list, entries []string) bool {
+	n := len(entries)
+	return n <= len(list) && (n == 0 || &list[0] == &entries[0] || slices.Equal(list[:n], entries))
+}
 
 // named reports whether the column's ids are strings, either listed or hashed.
 func (c *Column) named() bool { return c.Kind == ID && (c.Hashed || len(c.Categories) > 0) }
@@ -87,10 +103,26 @@ func (c *Column) validateNamed() error {
 		return fmt.Errorf("an id column cannot have both hashed and categories")
 	case c.Hashed:
 		return nil
-	case len(c.Categories) > MaxNames || c.Min != 1 || int(c.Max) != len(c.Categories):
+	case c.Min != 1 || int(c.Max) != len(c.Categories):
 		return fmt.Errorf("the column lists %d ids but has the range %v to %v; min must be 1, and max "+
-			"must equal the number of listed ids (at most %d)",
-			len(c.Categories), c.Min, c.Max, MaxNames)
+			"must equal the number of listed ids", len(c.Categories), c.Min, c.Max)
+	}
+	return nil
+}
+
+// checkListedIDs checks the list of column k, apart from the ids that `valid` lists. That schema
+// may be nil.
+func (s *Schema) checkListedIDs(k int, valid *Schema) error {
+	c := s.Columns[k]
+	if c.Kind != ID {
+		return nil
+	}
+	if limit := MaxListed(s, &c); len(c.Categories) > limit {
+		return fmt.Errorf("the column lists %d ids, but the maximum is %d; only the items of a table "+
+			"with grow: true can be more", len(c.Categories), limit)
+	}
+	if valid != nil {
+		c.Categories = c.Categories[len(valid.Columns[k].Categories):]
 	}
 	return c.checkWords()
 }
@@ -108,8 +140,8 @@ func (c *Column) checkWords() error {
 	return nil
 }
 
-// hasDuplicates uses a hash table with linear probing. Every row that adds an id validates the
-// schema again, and sorting or a map would take ten times as long.
+// hasDuplicates uses a hash table with linear probing. On a long list of ids, sorting or a map
+// would take ten times as long.
 func hasDuplicates(words []string) bool {
 	seed, slots := maphash.MakeSeed(), make([]int32, 2<<bits.Len(uint(len(words))))
 	mask := uint64(len(slots) - 1)

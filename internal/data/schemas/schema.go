@@ -79,7 +79,7 @@ type Column struct {
 	// id, in [1, 2^24).
 	Max float64 `json:"max,omitempty"`
 	// Categories lists the 1 to 1024 distinct values of a category column. For an id column, it
-	// lists up to 65536 string ids, which are numbered from 1.
+	// lists up to 65536 string ids, which are numbered from 1. A growing table may list more items.
 	Categories []string `json:"categories,omitempty"`
 	// LongTail applies log(1+x) to a numeric column before standardising. It requires Min ≥ 0.
 	LongTail bool `json:"longTail,omitempty"`
@@ -256,7 +256,13 @@ func ParseSchema(b []byte) (*Schema, error) {
 }
 
 // Validate returns an error that names the first missing or invalid field.
-func (s *Schema) Validate() error {
+func (s *Schema) Validate() error { return s.validate(nil) }
+
+// ValidateGrown is like Schema.Validate for a schema that has grown from a valid one by ids that
+// it did not list. Its time does not depend on the number of ids in `from`.
+func ValidateGrown(s, from *Schema) error { return s.validate(from) }
+
+func (s *Schema) validate(grownFrom *Schema) error {
 	if s.Name == "" || s.Unit == "" {
 		return setting.At("name", fmt.Errorf("schema %q: name and unit are required", s.Name))
 	}
@@ -282,7 +288,8 @@ func (s *Schema) Validate() error {
 					c.Name)))
 		}
 		seen[c.Name] = true
-		if err := cmp.Or(c.validate(), c.checkKeyColumn(c.Name == s.Label)); err != nil {
+		err := cmp.Or(c.validate(), s.checkListedIDs(i, grownFrom), c.checkKeyColumn(c.Name == s.Label))
+		if err != nil {
 			return columnError(i, fmt.Errorf("schema %s: column %s: %w", s.Name, c.Name, err))
 		}
 	}

@@ -270,14 +270,21 @@ func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	if before == nil || len(before.Columns) != len(after.Columns) {
 		return nil, false
 	}
+	// The lists may be long, so they are not copied, and not compared if they share their memory.
+	expected := *before
+	expected.Columns = slices.Clone(before.Columns)
 	for k := range after.Columns {
-		was, c := &before.Columns[k], &after.Columns[k]
-		n := min(len(was.Categories), len(c.Categories))
-		if n < len(c.Categories) || c.Min != was.Min || c.Max != was.Max {
-			grown = append(grown, columnDelta{k, c.Categories[n:], c.Min, c.Max, c.LongTail})
+		was, c := &expected.Columns[k], &after.Columns[k]
+		if !schemas.StartsWith(c.Categories, was.Categories) {
+			return nil, false
 		}
+		if n := len(was.Categories); n < len(c.Categories) || c.Min != was.Min || c.Max != was.Max {
+			grown = append(grown, columnDelta{k, c.Categories[n:], c.Min, c.Max, c.LongTail})
+			was.Min, was.Max, was.LongTail = c.Min, c.Max, c.LongTail
+		}
+		was.Categories = c.Categories
 	}
-	return grown, reflect.DeepEqual(grownBy(before, grown), after)
+	return grown, reflect.DeepEqual(&expected, after)
 }
 
 // grownBy returns a copy of the schema `before`, with the added categories and changed ranges from

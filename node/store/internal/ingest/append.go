@@ -95,7 +95,6 @@ func (im *Importer) Append(
 		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err),
 			ErrNotImported)
 	}
-	im.lastGrowth.Store(b.growth)
 	b.TableWaiting = im.table.State().Waiting()
 	return b.Appended, nil
 }
@@ -112,6 +111,7 @@ type batchWriter struct {
 	growth  *growth.Growth
 	digest  string
 	rows    []postedRow
+	parsed  int           // the number of rows before admit
 	gate    *forget.Gate  // set by admit
 	blocked []schemas.Row // the rows whose records admit has blocked
 
@@ -156,8 +156,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	im.watchZones(b.src)
 	b.src.CSV.Review, b.src.CSV.Batch = im.batchValidator(), true
 	in, limit := NewInput(ctx, r, b.src), min(maxBatchRows, max(maxBatchValues/schema.Values(), 1))
-	b.growth = growth.New(schema)
-	growth.Recycle(b.growth, im.lastGrowth.Swap(nil))
+	b.growth = growth.NewShared(schema, &im.vocabularies)
 	owners := im.table.NewGroupOwners(b.growth.Schema())
 	defer owners.Close()
 	b.Skipped, err = im.readRows(in, b.growth,
@@ -178,6 +177,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 		_, err = io.Copy(io.Discard, in)
 	}
 	b.digest, b.untimed = in.digest(), b.lacksTimes()
+	b.parsed = len(b.rows)
 	b.putOldestFirst()
 	if err == nil && len(b.rows) == 0 {
 		return noRows(schema, b.src.Name, b.Skipped)
@@ -415,11 +415,7 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 	}
 	b.Expired = b.gate.Expired
 	b.Blocked = b.gate.Blocked
-	rows := make([]schemas.Row, len(b.rows))
-	for n := range b.rows {
-		rows[n] = b.rows[n].values
-	}
-	b.Grown, err = growSchema(tx, b.growth, rows)
+	b.Grown, err = b.grow(tx)
 	b.Schema = tx.Schema()
 	return err
 }

@@ -54,12 +54,24 @@ func rebaseGrowth(
 func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 	tx.UseSchema(tx.Base().Schema)
 	if g.Changed() {
-		if err := g.Schema().Validate(); err != nil {
+		if err := growth.Finish(g); err != nil {
 			return nil, fmt.Errorf("extend schema: %w", err)
 		}
 		tx.SetSchema(g.Schema())
 	}
 	return g.Grown(), nil
+}
+
+// grow is like growSchema for the admitted rows of a batch.
+func (b *batchWriter) grow(tx *table.Tx) (growth.Grown, error) {
+	if growth.StartedFrom(b.growth, tx.Base().Schema) && len(b.rows) == b.parsed {
+		return applySchemaGrowth(tx, b.growth)
+	}
+	rows := make([]schemas.Row, len(b.rows))
+	for n := range b.rows {
+		rows[n] = b.rows[n].values
+	}
+	return growSchema(tx, b.growth, rows)
 }
 
 // grow extends the table's schema with the new categories, ids and ranges that occur in the file.

@@ -34,8 +34,7 @@ type Importer struct {
 	hashed       hashedCounts
 	batchHistory batchHistory
 	timeSample   atomic.Pointer[timeSample]
-	// lastGrowth holds the previous batch's indexes of categories, for the next batch to take.
-	lastGrowth atomic.Pointer[growth.Growth]
+	vocabularies growth.Vocabularies // shared by all batches
 }
 
 // New returns an Importer for a table. `served` is an optional callback that returns the schemas of

@@ -262,6 +262,14 @@ func readFrame(in *bufio.Reader, body *[]byte) (byte, error) {
 	if err != nil {
 		return 0, err
 	}
+	if n > maxFrame && kind == frameSchema { // it lists all of the table's items
+		// The buffer grows as bytes arrive, so a wrong size allocates nothing.
+		*body, err = io.ReadAll(io.LimitReader(in, int64(n)))
+		if err == nil && uint64(len(*body)) < n {
+			err = io.ErrUnexpectedEOF
+		}
+		return kind, err
+	}
 	if n > maxFrame {
 		return 0, fmt.Errorf("the backup contains a record of %d bytes, which exceeds the maximum size",
 			n)

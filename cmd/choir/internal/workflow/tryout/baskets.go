@@ -50,7 +50,7 @@ type basketTrial struct {
 
 // runBaskets is Run for a schema with baskets.
 func runBaskets(ctx context.Context, c Config) (*Result, error) {
-	if items := c.Schema.LabelColumn().Max; items > basket.MaxItems {
+	if items := cmp.Or(c.JobSchema, c.Schema).LabelColumn().Max; items > basket.MaxItems {
 		return nil, usererr.WithHint(fmt.Errorf("column %s has item ids up to %.0f, but the maximum "+
 			"is %d", c.Schema.Label, items, basket.MaxItems),
 			"list the items under categories, and leave out the rarest ones")
