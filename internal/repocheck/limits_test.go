@@ -31,6 +31,7 @@ var limitConstants = []string{
 	"internal/data/schemas.MaxColumns",
 	"internal/data/schemas.MaxCategories",
 	"internal/data/schemas.MaxNames",
+	"internal/data/schemas.MaxID",
 	"internal/data/unavailable.maxItems",
 	"internal/data/unavailable.maxBytes",
 	"internal/data/unavailable.MaxChange",
