@@ -43,4 +43,3 @@ func BenchmarkPostEvent(b *testing.B) {
 		}
 	})
 }
-
