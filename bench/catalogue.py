@@ -135,6 +135,10 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     args.medians.update(serve(Client(addresses[1], f.work / "n1/http.token"), rows))
     yield report(f, "serve")
     yield timed(f, "import the catalogue again", "data", "catalogue", "products.csv", "--replace", *n1)
+    f.run("job", "continue", "shop", "--rounds", "2")
+    yield timed(f, "train again while serving", "job", "watch", "shop")
+    f.run("predict", "shop", "session=s1", *n1, until="release 2")
+    yield report(f, "replace the release")
 
 
 def run_size(args: argparse.Namespace, **size: int) -> tuple[Medians, bool]:

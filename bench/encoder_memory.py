@@ -36,15 +36,16 @@ def free_address() -> str:
 
 def resident(pid: int) -> dict[str, int]:
     """Returns a process's resident KiB: all, those of mapped encoders, and the anonymous ones."""
-    total, mapped, anonymous, encoder = 0, 0, 0, False
+    total, mapped, encoder = 0, 0, False
     for line in Path(f"/proc/{pid}/smaps").read_text().splitlines():
         if re.match(r"[0-9a-f]+-[0-9a-f]+ ", line):
             encoder = "/encoders/" in line
         elif line.startswith("Rss:"):
             total += int(line.split()[1])
             mapped += int(line.split()[1]) * encoder
-        elif line.startswith("Anonymous:"):
-            anonymous += int(line.split()[1])
+    # smaps can list a region twice while the process maps a file again.
+    status = Path(f"/proc/{pid}/status").read_text()
+    anonymous = sum(map(int, re.findall(r"RssAnon:\s*(\d+)", status)))
     return {"total": total, "mapped": mapped, "anonymous": anonymous}
 
 
