@@ -117,6 +117,20 @@ func TestLargeFilesAreSpilledAndFollowed(t *testing.T) {
 	}
 }
 
+// A recommender reads the index whenever a post is published. That loads it again after a restore.
+func TestChangeDoesNotBlockAQueuedPostThatLoadsTheIndex(t *testing.T) {
+	s := openSales(t)
+	queue := func(row string, stored func(Appended)) func() (Appended, error) {
+		file := strings.NewReader("customer,at,item,units\n" + row)
+		return s.QueueAppend(t.Context(), file, Source{}, "", stored)
+	}
+	must(t, errorOf(queue("a,2,20,5\n", func(Appended) {}))) // starts the journal
+	wait := queue("a,3,30,5\n", func(Appended) { wantProducts(t, s, ",,") })
+	importProducts(t, s, "id,title\n10,A\n", productfile.Options{})
+	must(t, errorOf(wait))
+	wantProducts(t, s, "A,,")
+}
+
 func TestListsOfVersion6OpenWhole(t *testing.T) {
 	s := openSales(t)
 	tx, err := s.table.Edit(t.Context())

@@ -20,8 +20,8 @@ import (
 // Catalogue is the catalogue of one table. It is safe for concurrent use.
 type Catalogue struct {
 	table *table.Table
-	// changing is held while the catalogue is written or loaded. Acquire it before the table's
-	// lock and before mu.
+	// changing is held while the catalogue is written or loaded. Acquire it before mu, but after
+	// the table's lock: taking that publishes the queued posts, which may load the index.
 	changing sync.Mutex
 
 	mu      sync.Mutex       // guards the fields below, and the index's contents

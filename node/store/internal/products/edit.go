@@ -33,11 +33,11 @@ type Changes struct {
 
 // commit applies an edit in a transaction, and then to the index.
 func (c *Catalogue) commit(ctx context.Context, tx *table.Tx, e edit) (n Changes, err error) {
-	c.changing.Lock()
-	defer c.changing.Unlock()
 	if err := tx.Lock(ctx); err != nil {
 		return n, err
 	}
+	c.changing.Lock()
+	defer c.changing.Unlock()
 	before := c.table.Pin()
 	defer before.Close()
 	old, err := openStored(before, before.State().Schema)
