@@ -9,6 +9,7 @@ import (
 	"runtime"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
@@ -75,8 +76,13 @@ func runBaskets(ctx context.Context, c Config) (*Result, error) {
 	return r, r.addHypothetical(ctx, c, func(c Config) (*Result, error) { return compare(c, false) })
 }
 
-// readLog also returns the number of rows that the label delay leaves out.
+// readLog also returns the number of rows that the label delay leaves out. Like a node's table, it
+// keeps the rows of items that a growing schema lacks.
 func (c Config) readLog() (_ shopLog, immature int, _ error) {
+	if table := schemas.ForFiles(c.Schema); table != nil && table.Grow {
+		c.growth = growth.New(table)
+		c.Schema = c.growth.Schema()
+	}
 	if c.Schema.Problem() == schemas.Events {
 		e, err := c.readEvents()
 		return e, 0, err

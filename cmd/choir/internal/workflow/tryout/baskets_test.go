@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -128,6 +129,32 @@ func TestLabelDelayLeavesOutNewestBaskets(t *testing.T) {
 	c.Schema.LabelDelay = "36h"
 	if got := run(t, c).Rows; got.Immature != 20 || got.Train+got.Test != 80 {
 		t.Errorf("%+v", got)
+	}
+}
+
+// A draft of very many items forgets the rarest, but a node stores their rows.
+func TestRowsOfUnlistedItemsCountAsOnANode(t *testing.T) {
+	c := basketConfig(t, receipts())
+	var items []string
+	for item := 1; item <= 200; item++ {
+		items = append(items, fmt.Sprint(item))
+	}
+	result := func(listed []string) *Result {
+		table := *c.Schema
+		table.Columns = slices.Clone(table.Columns)
+		table.Grow = true
+		schemas.SetList(&table, table.LabelColumn(), listed)
+		c.Schema = table.WithoutKeys()
+		if c.JobSchema == nil {
+			c.JobSchema = c.Schema
+		}
+		return run(t, c)
+	}
+	got := result(items[:100])
+	want := result(items)
+	if got.Rows != want.Rows || jsonOf(t, got.BestModel) != jsonOf(t, want.BestModel) {
+		t.Errorf("got rows %+v and NDCG %v; want %+v and %v", got.Rows,
+			got.BestModel.Federated.Primary(), want.Rows, want.BestModel.Federated.Primary())
 	}
 }
 

@@ -118,6 +118,7 @@ func (c Config) noNodeError(line int) error {
 func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
 	return c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
 		how = readers.StreamBaskets(readers.KeepWaiting(how))
+		how.Growth = c.growth
 		s, err := format.Read(f, file.Path, c.Schema, how, each)
 		if s.NoOutcome > 0 {
 			s.Notes = append(s.Notes, fmt.Sprintf("skipped rows with no value for the label %s: %d in %s",

@@ -27,6 +27,7 @@ import (
 
 	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/eval/scorecard"
@@ -55,6 +56,8 @@ type Config struct {
 	Skipped func(validate.Skipped)
 	// Progress is called after each training run and each round, never concurrently. It may be nil.
 	Progress func(model string, done, runs, round int)
+
+	growth *growth.Growth // if not nil, it extends Schema while rows are read
 }
 
 // File is a file of rows, or a directory of Parquet parts or images.
