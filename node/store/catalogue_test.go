@@ -69,10 +69,13 @@ func TestFilesChangeOnlyWhatTheyState(t *testing.T) {
 		{file: `{"id":10,"available":false}`, changes: "{0 1 0}", want: "A-,C-,D"},
 		{"id,title\n10,E\n", productfile.Options{Replace: true, DryRun: true},
 			"{0 1 2}", "A-,C-,D"},
-		{"id,title\n10,E\n", productfile.Options{Replace: true}, "{0 1 2}", "E-,-,"},
-		{file: "id,title,stock\n20,F,\n10,E,2\n", changes: "{1 1 0}", want: "E,F-,"},
+		{"id,title\n10,E\n", productfile.Options{Replace: true}, "{0 1 2}", "E-,-,-"},
+		{"id,title\n10,E\n", productfile.Options{Replace: true}, "{0 0 0}", "E-,-,-"},
+		{file: "id,title\n30,D\n", changes: "{1 0 0}", want: "E-,-,D"},
+		{"id,title\n10,E\n", productfile.Options{Replace: true}, "{0 0 1}", "E-,-,-"},
+		{file: "id,title,stock\n20,F,\n10,E,2\n", changes: "{1 1 0}", want: "E,F-,-"},
 		{"id,title,stock\n20,G,0\n20,H,4\n", productfile.Options{Variants: true},
-			"{0 1 0}", "E,G,"},
+			"{0 1 0}", "E,G,-"},
 	} {
 		if got := importProducts(t, s, step.file, step.o); got != step.changes {
 			t.Errorf("%q: got %s, want %s", step.file, got, step.changes)
@@ -84,7 +87,11 @@ func TestFilesChangeOnlyWhatTheyState(t *testing.T) {
 	if !errors.Is(err, ErrRepeatedID) {
 		t.Errorf("got %v for a repeated id", err)
 	}
-	wantProducts(t, s, "E,G,")
+	wantProducts(t, s, "E,G,-")
+	importProducts(t, s, "id,stock\n10,0\n", productfile.Options{})
+	_, err = s.Catalogue().Clear(t.Context())
+	must(t, err)
+	wantProducts(t, s, "-,,")
 	if s.Revision() != revision {
 		t.Error("the catalogue changed the revision of the rows")
 	}

@@ -23,7 +23,8 @@ type Options struct {
 	CSV    readers.CSV    `json:"csv"`
 	// Columns overrides the guess. The name None selects no column.
 	Columns Columns `json:"columns"`
-	// Replace removes the products and attributes that the file lacks.
+	// Replace removes the products and attributes that the file lacks. Those products are
+	// unavailable until a file lists them again.
 	Replace bool `json:"replace,omitempty"`
 	// Variants combines the rows of one id. Without it, they must be equal.
 	Variants bool `json:"variants,omitempty"`

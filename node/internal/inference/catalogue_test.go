@@ -58,6 +58,15 @@ func TestRequestsFilterByTheCatalogue(t *testing.T) {
 	}
 }
 
+func TestProductsThatAnExportDropsAreNotRecommended(t *testing.T) {
+	s := newCatalogueShop(t)
+	const candidates = `"candidates":["i3","i4"]`
+	s.post("catalogue?replace", "item,title\ni3,Thing3\n")
+	s.wantOnly(candidates, "i3")
+	s.post("catalogue", "item,title\ni4,Thing4\n")
+	s.wantOnly(candidates, "i3 i4")
+}
+
 func TestFiltersOverGRPC(t *testing.T) {
 	s, c := startGRPC(t, Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0",
 		RequireToken: new(false)}, insecure.NewCredentials())

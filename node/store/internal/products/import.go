@@ -65,7 +65,7 @@ func (c *Catalogue) Import(
 			p.update(row.Row)
 		}}
 	if o.Replace {
-		e.absent = (*product).unlist
+		e.absent = (*product).withdraw
 	}
 	done = Imported{Rows: read.Rows, Skipped: read.Skipped, Columns: read.Columns,
 		Unmatched: read.Unmatched}
@@ -73,7 +73,7 @@ func (c *Catalogue) Import(
 	return done, err
 }
 
-// Clear removes all products and attributes. Unavailable items stay unavailable.
+// Clear removes all products and attributes. Items that were marked unavailable stay so.
 func (c *Catalogue) Clear(ctx context.Context) (Changes, error) {
 	if _, err := c.schema(); err != nil {
 		return Changes{}, err

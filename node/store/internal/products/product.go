@@ -16,6 +16,8 @@ type product struct {
 	productfile.Row
 	// listed is false for an item of which the catalogue knows only that it is unavailable.
 	listed bool
+	// withdrawn is true if the product is unavailable only because a replacing file lacked it.
+	withdrawn bool
 }
 
 func (p *product) isUnavailable() bool { return p.Availability == productfile.Unavailable }
@@ -23,12 +25,26 @@ func (p *product) isUnavailable() bool { return p.Availability == productfile.Un
 // exists reports whether there is anything to store.
 func (p *product) exists() bool { return p.listed || p.isUnavailable() }
 
-// unlist forgets all but the product's availability.
+// unlist forgets all but the availability that a file or the owner has stated.
 func (p *product) unlist() {
-	*p = product{Row: productfile.Row{ID: p.ID, Availability: p.Availability}}
+	soldOut := p.isUnavailable() && !p.withdrawn
+	*p = product{Row: productfile.Row{ID: p.ID}}
+	p.setUnavailable(soldOut)
+}
+
+// withdraw removes a listed product, and keeps it unavailable until a file lists it again.
+// Otherwise its events would keep recommending it.
+func (p *product) withdraw() {
+	if !p.listed {
+		return
+	}
+	p.unlist()
+	p.withdrawn = !p.isUnavailable()
+	p.Availability = productfile.Unavailable
 }
 
 func (p *product) setUnavailable(unavailable bool) {
+	p.withdrawn = false
 	p.Availability = productfile.Unstated
 	if unavailable {
 		p.Availability = productfile.Unavailable
@@ -37,6 +53,9 @@ func (p *product) setUnavailable(unavailable bool) {
 
 // update replaces what a file's row states.
 func (p *product) update(row productfile.Row) {
+	if p.withdrawn {
+		p.setUnavailable(false)
+	}
 	p.listed = true
 	if row.HasTitle {
 		p.Title = row.Title
@@ -97,6 +116,7 @@ func (p *product) encode() entry {
 	var w canon.Writer
 	w.Bool(p.listed)
 	w.Uint(uint64(p.Availability))
+	w.Bool(p.withdrawn)
 	w.Uint(uint64(p.Line))
 	w.Bool(p.HasTitle)
 	w.String(p.Title)
@@ -127,6 +147,7 @@ func (e entry) decode() (product, error) {
 	r := canon.NewReader(e.body)
 	p.listed = r.Bool()
 	p.Availability = productfile.Availability(r.Uint())
+	p.withdrawn = r.Bool()
 	p.Line = int(r.Uint())
 	p.HasTitle = r.Bool()
 	p.Title = r.String()
