@@ -9,8 +9,6 @@
 package catalogue
 
 import (
-	"slices"
-
 	"choir.example/internal/basket/dictionary"
 	"choir.example/internal/basket/journal"
 	"choir.example/internal/data/schemas"
@@ -109,9 +107,6 @@ func (x *Index) Bytes() int64 {
 	}
 	return x.ids.Bytes() + int64(cap(x.states)) + x.attributes.bytes() + x.titles.bytes()
 }
-
-// Attributes returns the names of the attributes.
-func (x *Index) Attributes() []string { return slices.Clone(x.attributes.names) }
 
 // Title returns an item's title, and whether the index has the item.
 func (x *Index) Title(id string) (string, bool) {

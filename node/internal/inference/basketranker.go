@@ -43,7 +43,7 @@ func (h *histories) ranks() bool { return h != nil && h.baskets != nil }
 // usesLocalSales reports whether the model is a basket recommender that may use the node's own
 // popularity and items. They take the place of a personal model.
 func (h *histories) usesLocalSales() bool {
-	return h != nil && h.baskets != nil && h.deps.Personalises != nil && h.deps.Personalises(h.baskets)
+	return h.ranks() && h.deps.Personalises != nil && h.deps.Personalises(h.baskets)
 }
 
 func (r basketRanker) Rank(

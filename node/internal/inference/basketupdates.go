@@ -26,7 +26,7 @@ func (s *Server) Import(table *store.Store, add func() error) error {
 	}
 	update := func() {
 		for _, m := range s.models() {
-			if h := m.histories; h != nil && h.baskets != nil && h.schema.Name == schema.Name {
+			if h := m.histories; h.ranks() && h.schema.Name == schema.Name {
 				_ = h.refresh() // the next request reports any error
 				h.update(s.pauseUntil(context.Background()))
 			}
@@ -81,7 +81,7 @@ func noPause() error { return nil }
 // update brings a basket recommender's index up to date while requests use it. If that fails, the
 // next request retries and reports the error.
 func (h *histories) update(pause func() error) {
-	if h == nil || h.baskets == nil {
+	if !h.ranks() {
 		return
 	}
 	h.rebuilding.Lock()

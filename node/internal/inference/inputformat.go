@@ -56,7 +56,7 @@ func (in inputs) checkSpelling(release *schemas.Schema, columns []schemas.Values
 // withTableFormat prepares a request's inputs to be parsed in the same way as rows that are
 // imported into the model's table. The format is unchanged if the node has no such table.
 func (s *Server) withTableFormat(m *release, in inputs) inputs {
-	if m.histories != nil && m.histories.baskets != nil {
+	if m.histories.ranks() {
 		in.itemList, in.guests = schemas.PurchaseHistory(m.model.Schema).Name, &m.guests
 	}
 	// A prediction must not fail because its table cannot be opened. The error is reported later,

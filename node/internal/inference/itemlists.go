@@ -41,7 +41,7 @@ func (r *release) readItemLists(
 				return nil, fmt.Errorf("row %d: input %s: %s", i+1, in.itemList, why)
 			}
 			// A basket recommender may know the items after all; see purchases.addList.
-			if r.histories == nil || r.histories.baskets == nil {
+			if !r.histories.ranks() {
 				w.Add(in.itemList, i, why, "skipped")
 			}
 		}
