@@ -28,7 +28,8 @@ func (x *Mix) typical(row schemas.Row) (value, scale float64, ok bool) {
 		return 0, 0, false
 	}
 	_, step := x.recipe.Locate(x.table, row)
-	if year := x.table.Year(); step <= x.origin { // move to the same weekday after the origin
+	if step <= x.origin { // move to the same weekday after the origin
+		year := x.table.Year()
 		step += ((x.origin-step)/year + 1) * year
 	}
 	values := make([]float64, len(peers))
