@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -136,6 +137,49 @@ func TestChangeDoesNotBlockAQueuedPostThatLoadsTheIndex(t *testing.T) {
 	importProducts(t, s, "id,title\n10,A\n", productfile.Options{})
 	must(t, errorOf(wait))
 	wantProducts(t, s, "A,,")
+}
+
+// onRead calls a function whenever it is read, and is empty.
+type onRead func()
+
+func (f onRead) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
+}
+
+func TestChangeKeepsTheItemsThatArePostedMeanwhile(t *testing.T) {
+	dir := t.TempDir()
+	s := openTestStore(t, dir)
+	importPurchases(t, s, purchaseSchema(true), "a,1,10,5\n")
+	post := onRead(func() {
+		row := strings.NewReader("customer,at,item,units\na,2,new,5\n")
+		must(t, errorOf(s.QueueAppend(t.Context(), row, Source{}, "", func(Appended) {})))
+	})
+	file := io.MultiReader(strings.NewReader("id,title\n10,A\n"), post)
+	_, err := s.Catalogue().Import(t.Context(), file, productfile.Options{})
+	must(t, err)
+	before := s.Schema().LabelColumn().Categories
+	must(t, s.Close())
+	after := openTestStore(t, dir).Schema().LabelColumn().Categories
+	if got := fmt.Sprint(before, after); got != "[10 20 new] [10 20 new]" {
+		t.Errorf("the items before and after a restart are %s", got)
+	}
+}
+
+func TestStockDoesNotBringBackAnUnpublishedProduct(t *testing.T) {
+	s := openSales(t)
+	for _, step := range [][2]string{
+		{"id,title,stock,status\n10,A,1,draft\n20,B,0,active\n30,C,1,active\n", "A-,B-,C"},
+		{"id,stock\n10,5\n", "A-,B-,C"},
+		{"id,published\n10,true\n20,true\n30,false\n", "A,B-,C-"},
+	} {
+		importProducts(t, s, step[0], productfile.Options{})
+		wantProducts(t, s, step[1])
+	}
+	list, err := s.Catalogue().ChangeUnavailable(t.Context(), unavailable.Change{})
+	if err != nil || fmt.Sprint(list.Items) != "[20 30]" {
+		t.Errorf("got %v, %v", list, err)
+	}
 }
 
 func TestListsOfVersion6OpenWhole(t *testing.T) {

@@ -36,6 +36,23 @@ func (x *Index) Filter(conditions []Condition) (*Filter, error) {
 	return &Filter{conditions}, nil
 }
 
+// Unmatched returns the filter's values that no item has had, as attribute=value. The filter may be
+// nil.
+func (x *Index) Unmatched(f *Filter) (values []string) {
+	if f == nil {
+		return nil
+	}
+	for _, c := range f.conditions {
+		attribute := slices.Index(x.attributes.names, c.Attribute)
+		for _, text := range c.Values {
+			if x.attributes.values.Find(valueKey(attribute, schemas.ItemName(text))) == 0 {
+				values = append(values, c.Attribute+"="+text)
+			}
+		}
+	}
+	return values
+}
+
 // Matcher applies a Filter and availability to an Index. It is valid until the index changes.
 type Matcher struct {
 	index *Index

@@ -30,9 +30,12 @@ var stockWords = map[string]Availability{
 
 // statusWords holds the words of a column that says whether a product is published.
 var statusWords = map[string]Availability{
-	"active": Available, "enabled": Available, "published": Available, "上架": Available,
+	"active": Available, "enabled": Available, "published": Available, "publish": Available,
+	"visible": Available, "上架": Available,
 	"inactive": Unavailable, "disabled": Unavailable, "draft": Unavailable,
-	"archived": Unavailable, "下架": Unavailable,
+	"archived": Unavailable, "hidden": Unavailable, "private": Unavailable, "pending": Unavailable,
+	"unpublished": Unavailable, "unlisted": Unavailable, "discontinued": Unavailable,
+	"下架": Unavailable,
 }
 
 // quantity matches a number in any format. Only its sign matters.
@@ -60,6 +63,16 @@ func parseAvailability(text string, negated bool) (Availability, error) {
 		return Available, nil
 	}
 	return Unavailable, nil
+}
+
+// parsePublication reads a column that says whether a product is published. Shops add statuses of
+// their own, so an unknown word counts as published.
+func parsePublication(text string) Availability {
+	stated, err := parseAvailability(text, false)
+	if err != nil {
+		return Available
+	}
+	return stated
 }
 
 // joined returns the letters and digits of a name, in lower case.

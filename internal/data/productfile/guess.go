@@ -31,6 +31,9 @@ var (
 	quantityNames = strings.Fields(`stock stockquantity stockqty stocklevel quantity qty inventory
 		inventoryquantity inventoryqty variantinventoryqty onhand quantityavailable
 		availablequantity 库存 库存数量`)
+	publishedNames = strings.Fields(`published ispublished active isactive enabled 是否上架`)
+	statusNames    = strings.Fields(`status poststatus productstatus visibility visibilityincatalog
+		状态 商品状态 上架状态`)
 )
 
 // Words in the names of columns.
@@ -49,8 +52,9 @@ const absent = -1
 type roles struct {
 	header               []string
 	id, title, available int
-	negated              bool // whether true in `available` means sold out
-	handle               int  // the column that groups a product's variants
+	negated              bool  // whether true in `available` means sold out
+	handle               int   // the column that groups a product's variants
+	published            []int // the columns that can withdraw a product whatever its stock
 	attributes           []attributeColumn
 }
 
@@ -74,6 +78,8 @@ func (r *roles) columns() Columns {
 			c.Title = name
 		case i == r.available:
 			c.Available = name
+		case slices.Contains(r.published, i):
+			c.Published = append(c.Published, name)
 		case name != "" && !isAttribute:
 			c.Ignored = append(c.Ignored, name)
 		}
@@ -122,6 +128,11 @@ func (g *guesser) guess(header []string, sample []record) (r *roles, err error) 
 	}
 	r.negated = r.available != absent &&
 		(g.named(soldOutNames...)(r.available) || g.named("discontinued")(r.available))
+	for i := range header {
+		if i != r.available && g.given.Available != None && g.statesPublication(i) {
+			r.published = append(r.published, i)
+		}
+	}
 	return r, g.chooseAttributes(r)
 }
 
@@ -169,7 +180,8 @@ func (g *guesser) chooseAttributes(r *roles) error {
 		}
 	}
 	for i := 0; g.given.Attributes == nil && i < len(g.header); i++ {
-		if i != r.id && i != r.title && i != r.available && g.isAttribute(i) {
+		hasRole := i == r.id || i == r.title || i == r.available || slices.Contains(r.published, i)
+		if !hasRole && g.isAttribute(i) {
 			columns = append(columns, i)
 		}
 	}
@@ -226,6 +238,13 @@ func (g *guesser) hasStockWords(column int) bool {
 	texts := g.texts(column)
 	isOther := func(text string) bool { return stockWords[joined(text)] == Unstated }
 	return len(texts) > 0 && !slices.ContainsFunc(texts, isOther)
+}
+
+// statesPublication reports whether a column tells published products from drafts and hidden ones.
+func (g *guesser) statesPublication(column int) bool {
+	isStatus := func(text string) bool { return statusWords[joined(text)] != Unstated }
+	return g.named(publishedNames...)(column) ||
+		g.named(statusNames...)(column) && slices.ContainsFunc(g.texts(column), isStatus)
 }
 
 // isAttribute reports whether a shop is likely to filter by a column.

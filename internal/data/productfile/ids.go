@@ -1,6 +1,7 @@
 package productfile
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -17,9 +18,15 @@ type IDs struct {
 // NewIDs returns the spelling of a table whose label holds items.
 func NewIDs(table *schemas.Schema) *IDs { return &IDs{label: table.LabelColumn()} }
 
+// guardedNumber matches an id with the apostrophe that keeps spreadsheets from reading a number.
+var guardedNumber = regexp.MustCompile(`^'\d`)
+
 // Of returns the name that the table gives to the item in a cell.
 func (d *IDs) Of(cell string) string {
 	id := schemas.ItemName(cell)
+	if guardedNumber.MatchString(id) && !d.lists(id) {
+		id = id[1:]
+	}
 	folded := schemas.FoldedID(id)
 	if len(d.label.Categories) == 0 { // the ids are numbers
 		if number, err := strconv.ParseUint(folded, 10, 64); err == nil {

@@ -14,6 +14,7 @@ type Columns struct {
 	ID         string   `json:"id,omitempty"`
 	Title      string   `json:"title,omitempty"`
 	Available  string   `json:"available,omitempty"`
+	Published  []string `json:"published,omitempty"`  // always guessed
 	Attributes []string `json:"attributes,omitempty"` // in the form of AttributeName
 	Ignored    []string `json:"ignored,omitempty"`
 }

@@ -186,7 +186,7 @@ func (r *reader) isVariant(one record) bool {
 	return handle != "" && handle == r.parent.text(r.roles.handle) && one.text(r.roles.title) == ""
 }
 
-// inherit fills a variant's empty title and attributes from its product.
+// inherit fills a variant's empty title, status and attributes from its product.
 func (r *reader) inherit(variant record) {
 	fill := func(column int) {
 		if variant.has(column) && variant.text(column) == "" && r.parent.has(column) {
@@ -194,6 +194,9 @@ func (r *reader) inherit(variant record) {
 		}
 	}
 	fill(r.roles.title)
+	for _, column := range r.roles.published {
+		fill(column)
+	}
 	for _, a := range r.roles.attributes {
 		fill(a.column)
 	}

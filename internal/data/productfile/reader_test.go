@@ -18,7 +18,7 @@ func read(file string, o Options, known Layout) string {
 	o.Name = "f"
 	var rows []string
 	_, err := Read(strings.NewReader(file), o, salesTable("a"), known, func(r Row) error {
-		stock := []string{"?", "+", "-"}[r.Availability]
+		stock := []string{"?", "+", "-"}[max(r.Availability, r.Publication)]
 		rows = append(rows, fmt.Sprintf("%s%s %s %v", r.ID, stock, r.Title, r.Attributes))
 		return nil
 	})
@@ -49,6 +49,14 @@ func TestExportsAreUnderstoodOrRefused(t *testing.T) {
 		{file: "Handle,Title,Vendor,Variant SKU,Variant Inventory Qty,Image Src\n" +
 			"tee,Tee,Acme,a,3,http://x/1\ntee,,,b,-1,\ntee,,,,,http://x/2\n",
 			want: "a+ Tee [{vendor [acme]}]; b- Tee [{vendor [acme]}]"},
+		{file: "Handle,Title,Variant SKU,Variant Inventory Qty,Status\n" +
+			"tee,Tee,'001,3,draft\ntee,,'002,3,\nmug,Mug,'003,3,active\n",
+			want: "001- Tee []; 002- Tee []; 003+ Mug []"},
+		{file: "sku,Published,Visibility in catalog,In stock?\n" +
+			"a,1,visible,1\nb,-1,visible,1\nc,1,hidden,1\nd,1,search,0\n",
+			want: "a+  []; b-  []; c-  []; d-  []"},
+		{file: "sku,类目\na,家居>花瓶\nb,>5 kg\n",
+			want: "a?  [{类目 [家居 家居 > 花瓶 花瓶]}]; b?  [{类目 [>5 kg]}]"},
 		{file: "id\ttitle\tavailability\tlink\na\tVase\tout_of_stock\thttp://x\n",
 			want: "a- Vase []"},
 		{file: "StockCode;Description;Status\n77.0;RED  VASE;sold out\n", want: "77- RED VASE []"},

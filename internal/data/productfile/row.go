@@ -29,7 +29,8 @@ type Row struct {
 	Title        string
 	HasTitle     bool
 	Availability Availability
-	Attributes   []Attribute // sorted by name
+	Publication  Availability // Unavailable for a draft or a hidden product, whatever its stock
+	Attributes   []Attribute  // sorted by name
 }
 
 // Attribute holds a product's values of one attribute, sorted. It may have none.
@@ -48,7 +49,15 @@ func AttributeName(spelled string) string {
 
 // Value returns the form in which the values of attributes are compared.
 func Value(spelled string) string {
-	return strings.ToLower(schemas.FoldedID(schemas.Composed(spelled)))
+	value := strings.ToLower(schemas.FoldedID(schemas.Composed(spelled)))
+	levels := strings.Split(value, ">")
+	for i := range levels {
+		levels[i] = strings.TrimSpace(levels[i])
+	}
+	if slices.Contains(levels, "") { // no path, as in ">5 kg"
+		return value
+	}
+	return strings.Join(levels, pathSeparator)
 }
 
 var (
@@ -79,6 +88,9 @@ func (r *roles) parse(one record, ids *IDs) (row Row, err error) {
 	}
 	if row.Availability, err = parseAvailability(one.text(r.available), r.negated); err != nil {
 		return row, inColumn(r.available, err)
+	}
+	for _, column := range r.published {
+		row.Publication = max(row.Publication, parsePublication(one.text(column)))
 	}
 	for _, a := range r.attributes {
 		if !one.has(a.column) {

@@ -3,6 +3,7 @@ package inference
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"choir.example/internal/basket"
@@ -67,9 +68,13 @@ func (r basketRanker) Rank(
 		if s != nil {
 			return s.Renew(finder, q)
 		}
-		if q.Filter, err = r.options.filter(parsedWith); err == nil {
-			s, err = predictor.NewSelection(finder, q, len(r.rows), k, w)
+		if q.Filter, err = r.options.filter(parsedWith); err != nil {
+			return err
 		}
+		if values := parsedWith.Unmatched(q.Filter); values != nil {
+			w.AddNote(fmt.Sprintf("no product in the catalogue has %.200q", values[0]))
+		}
+		s, err = predictor.NewSelection(finder, q, len(r.rows), k, w)
 		return err
 	}
 	if err := p.withCatalogue(selectItems); err != nil {

@@ -51,6 +51,10 @@ func TestRequestsFilterByTheCatalogue(t *testing.T) {
 	if got := s.scored(schemas.HashOwner("c2"), q); strings.Join(got, "") != "i3" {
 		t.Errorf("a file got %v", got)
 	}
+	if w := s.request("customer=c2", `"not":"colour=rde"`); !strings.Contains(w.Body.String(),
+		"no product in the catalogue has") {
+		t.Errorf("a mistyped value got %s", w.Body)
+	}
 	const titles = `"name":"titles","datatype":"BYTES","shape":[1,2],"data":["Thing3",""]`
 	w := s.request("customer=c2", `"only":"colour=red","titles":true,"k":2`)
 	if !strings.Contains(w.Body.String(), titles) {

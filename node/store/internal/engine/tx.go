@@ -211,6 +211,11 @@ func (tx *Tx) Lock(ctx context.Context) error {
 	before := tx.base
 	tx.locked, tx.base = true, tx.db.Pin()
 	before.Close()
+	// Otherwise a transaction without rows would commit the old schema, and undo its growth.
+	if tx.schema == before.state.Schema && !tx.newSchema && len(tx.written)+len(tx.appenders) == 0 {
+		tx.schema = tx.base.state.Schema
+		tx.shape = tx.base.state.Shape
+	}
 	if before.state.restores != tx.base.state.restores {
 		return errors.New("a backup was restored during this operation; try again")
 	}

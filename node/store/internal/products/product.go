@@ -20,15 +20,17 @@ type product struct {
 	withdrawn bool
 }
 
-func (p *product) isUnavailable() bool { return p.Availability == productfile.Unavailable }
+func (p *product) isUnavailable() bool {
+	return max(p.Availability, p.Publication) == productfile.Unavailable
+}
 
 // exists reports whether there is anything to store.
 func (p *product) exists() bool { return p.listed || p.isUnavailable() }
 
 // unlist forgets all but the availability that a file or the owner has stated.
 func (p *product) unlist() {
-	soldOut := p.isUnavailable() && !p.withdrawn
-	*p = product{Row: productfile.Row{ID: p.ID}}
+	soldOut := p.Availability == productfile.Unavailable && !p.withdrawn
+	*p = product{Row: productfile.Row{ID: p.ID, Publication: p.Publication}}
 	p.setUnavailable(soldOut)
 }
 
@@ -39,7 +41,7 @@ func (p *product) withdraw() {
 		return
 	}
 	p.unlist()
-	p.withdrawn = !p.isUnavailable()
+	p.withdrawn = p.Availability != productfile.Unavailable
 	p.Availability = productfile.Unavailable
 }
 
@@ -63,6 +65,12 @@ func (p *product) update(row productfile.Row) {
 	if row.Availability != productfile.Unstated {
 		p.setUnavailable(row.Availability == productfile.Unavailable)
 	}
+	switch row.Publication {
+	case productfile.Available:
+		p.Publication = productfile.Unstated
+	case productfile.Unavailable:
+		p.Publication = productfile.Unavailable
+	}
 	for _, a := range row.Attributes {
 		*p.valuesOf(a.Name) = a.Values
 	}
@@ -76,6 +84,9 @@ func (p *product) addVariant(row productfile.Row) error {
 	p.HasTitle = p.HasTitle || row.HasTitle
 	if p.Availability == productfile.Unstated || row.Availability == productfile.Available {
 		p.Availability = row.Availability
+	}
+	if p.Publication == productfile.Unstated || row.Publication == productfile.Available {
+		p.Publication = row.Publication
 	}
 	for _, a := range row.Attributes {
 		values := p.valuesOf(a.Name)
@@ -116,6 +127,7 @@ func (p *product) encode() entry {
 	var w canon.Writer
 	w.Bool(p.listed)
 	w.Uint(uint64(p.Availability))
+	w.Uint(uint64(p.Publication))
 	w.Bool(p.withdrawn)
 	w.Uint(uint64(p.Line))
 	w.Bool(p.HasTitle)
@@ -135,7 +147,9 @@ func (p *product) encode() entry {
 func (e entry) state() (listed, unavailable bool) {
 	r := canon.NewReader(e.body)
 	listed = r.Bool()
-	return listed, productfile.Availability(r.Uint()) == productfile.Unavailable
+	availability := r.Uint()
+	publication := r.Uint()
+	return listed, productfile.Availability(max(availability, publication)) == productfile.Unavailable
 }
 
 // decode returns the product. An entry without a body yields one that does not exist.
@@ -147,6 +161,7 @@ func (e entry) decode() (product, error) {
 	r := canon.NewReader(e.body)
 	p.listed = r.Bool()
 	p.Availability = productfile.Availability(r.Uint())
+	p.Publication = productfile.Availability(r.Uint())
 	p.withdrawn = r.Bool()
 	p.Line = int(r.Uint())
 	p.HasTitle = r.Bool()

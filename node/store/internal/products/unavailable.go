@@ -64,7 +64,7 @@ func (c *Catalogue) mark(ctx context.Context, change unavailable.Change) error {
 		},
 		apply: markAs}
 	if change.Set != nil {
-		e.absent = func(p *product) { p.setUnavailable(false) }
+		e.absent = func(p *product) { markAs(p, product{}) }
 	}
 	tx := c.table.Begin()
 	defer tx.Abort()
@@ -72,4 +72,10 @@ func (c *Catalogue) mark(ctx context.Context, change unavailable.Change) error {
 	return err
 }
 
-func markAs(p *product, row product) { p.setUnavailable(row.isUnavailable()) }
+// markAs applies the owner's mark, which overrides what files have stated.
+func markAs(p *product, row product) {
+	p.setUnavailable(row.isUnavailable())
+	if !row.isUnavailable() {
+		p.Publication = productfile.Unstated
+	}
+}

@@ -162,6 +162,9 @@ func (c *catalogueCommand) print(w io.Writer, done store.CatalogueImport) error 
 		fmt.Fprintf(w, "id:         %s\ntitle:      %s\navailable:  %s\nattributes: %s\n",
 			columnList(columns.ID), columnList(columns.Title), columnList(columns.Available),
 			columnList(columns.Attributes...))
+		if columns.Published != nil {
+			fmt.Fprintf(w, "published:  %s\n", columnList(columns.Published...))
+		}
 		if columns.Ignored != nil {
 			fmt.Fprintf(w, "ignored:    %s\n", columnList(columns.Ignored...))
 		}
