@@ -105,7 +105,7 @@ func TestTheHintRepairsADamagedCache(t *testing.T) {
 	}))
 	defer server.Close()
 	t.Setenv("HF_ENDPOINT", server.URL)
-	t.Setenv("HF_HUB_OFFLINE", "")
+	t.Setenv("HF_HUB_OFFLINE", "0")
 	given := schemaWith("acme/tiny@" + commit)
 	want := resolved(t, given, "")
 

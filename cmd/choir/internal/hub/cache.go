@@ -140,7 +140,7 @@ func (m *cachedModel) ensureFile(ctx context.Context, file string) error {
 		return nil
 	}
 	if m.Offline {
-		return fmt.Errorf("%w for %s: HF_HUB_OFFLINE is set", ErrUnreachable, file)
+		return fmt.Errorf("%w for %s: %s", ErrUnreachable, file, offlineCause)
 	}
 	e, err := m.stat(ctx, file)
 	if err != nil {

@@ -28,11 +28,14 @@ type Config struct {
 	BeforeRetry func(wait time.Duration, cause error) time.Duration
 }
 
+// offlineCause tells the user why Config.Offline is true.
+const offlineCause = "TRANSFORMERS_OFFLINE or HF_HUB_OFFLINE is set"
+
 // FromEnvironment builds a Config from the environment variables that Python's huggingface_hub
 // uses.
 func FromEnvironment(getenv func(string) string) Config {
-	isSet := func(key string) bool {
-		return slices.Contains([]string{"1", "ON", "YES", "TRUE"}, strings.ToUpper(getenv(key)))
+	isTrue := func(value string) bool {
+		return slices.Contains([]string{"1", "ON", "YES", "TRUE"}, strings.ToUpper(value))
 	}
 	caches := cmp.Or(getenv("XDG_CACHE_HOME"), "~/.cache")
 	home := cmp.Or(getenv("HF_HOME"), caches+"/huggingface")
@@ -41,9 +44,9 @@ func FromEnvironment(getenv func(string) string) Config {
 		Endpoint: strings.TrimRight(cmp.Or(getenv("HF_ENDPOINT"), "https://huggingface.co"), "/"),
 		Token:    strings.TrimSpace(getenv("HF_TOKEN")),
 		Cache:    expand(cache, getenv),
-		Offline:  isSet("HF_HUB_OFFLINE"),
+		Offline:  isTrue(cmp.Or(getenv("HF_HUB_OFFLINE"), getenv("TRANSFORMERS_OFFLINE"))),
 	}
-	if !isSet("HF_HUB_DISABLE_IMPLICIT_TOKEN") {
+	if !isTrue(getenv("HF_HUB_DISABLE_IMPLICIT_TOKEN")) {
 		c.TokenFile = expand(cmp.Or(getenv("HF_TOKEN_PATH"), home+"/token"), getenv)
 	}
 	if seconds, err := strconv.ParseUint(getenv("HF_HUB_DOWNLOAD_TIMEOUT"), 10, 16); err == nil {

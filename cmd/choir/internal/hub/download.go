@@ -12,20 +12,17 @@ import (
 	"time"
 )
 
-// download downloads a file to path. It resumes after a broken connection as long as each attempt
-// makes progress. A partial download is kept for the next call, unless its hash turns out to be
-// wrong.
+// errInterrupted means that a response broke off within its body.
+var errInterrupted = errors.New("the download was interrupted")
+
+// download downloads a file to path. A partial download is kept for the next call, unless its hash
+// turns out to be wrong.
 func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) error {
 	// Python's huggingface_hub names its partial downloads HASH.incomplete. Use another name to
 	// avoid a clash.
 	partial := filepath.Join(m.dir, "blobs", e.hash+".choir.incomplete")
-	isComplete := func() bool { return exists(partial) && sizeOf(partial) == e.size }
-	for best := sizeOf(partial); !isComplete(); best = sizeOf(partial) {
-		err := m.resume(ctx, &e, partial)
-		stuck := !isComplete() && sizeOf(partial) <= best
-		if stuck || ctx.Err() != nil || errors.Is(err, errTooLarge) {
-			return cmp.Or(ctx.Err(), err, io.ErrUnexpectedEOF)
-		}
+	if err := m.complete(ctx, &e, partial); err != nil {
+		return err
 	}
 	hash, err := hashOf(partial, len(e.hash))
 	if err != nil {
@@ -39,6 +36,39 @@ func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) err
 		return os.Remove(partial)
 	}
 	return os.Rename(partial, path)
+}
+
+// complete downloads the rest of a partial file. After a broken connection it resumes at once, and
+// it gives up after maxRetries further attempts in a row that make no progress.
+func (m *cachedModel) complete(ctx context.Context, e *fileInfo, partial string) error {
+	isComplete := func() bool { return exists(partial) && sizeOf(partial) == e.size }
+	best := sizeOf(partial)
+	retries := 0
+	interrupted := false
+	for !isComplete() {
+		err := m.resume(ctx, e, partial)
+		if ctx.Err() != nil || errors.Is(err, errTooLarge) {
+			return cmp.Or(ctx.Err(), err)
+		}
+		interrupted = interrupted || errors.Is(err, errInterrupted)
+		if isComplete() || sizeOf(partial) > best {
+			best = sizeOf(partial)
+			retries = 0
+			continue
+		}
+		// A server that was reachable a moment ago is worth waiting for.
+		transient := errors.Is(err, errInterrupted) || interrupted && isOffline(err)
+		if !transient || retries == maxRetries {
+			return cmp.Or(err, io.ErrUnexpectedEOF)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(m.backOff(retries, nil, err)):
+			retries++
+		}
+	}
+	return nil
 }
 
 // resume makes one HTTP request and appends the response to the partially downloaded file. If the
@@ -113,7 +143,7 @@ func (e *fileInfo) receive(body io.Reader, partial string, have int64, progress 
 			e.size = have
 		}
 		if readErr != nil && have != e.size {
-			return readErr
+			return fmt.Errorf("%w: %w", errInterrupted, readErr)
 		}
 	}
 	return f.Sync()

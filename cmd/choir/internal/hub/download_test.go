@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -144,6 +145,69 @@ func TestAResetConnectionIsRetried(t *testing.T) {
 		if !slices.Equal(m.waits, []time.Duration{time.Second}) {
 			t.Errorf("%s: waited %v, want 1s", method, m.waits)
 		}
+	}
+}
+
+// sendPart promises the rest of the weights, but sends only n bytes of them.
+func (m *mirror) sendPart(w http.ResponseWriter, r *http.Request, n int) {
+	whole := httptest.NewRecorder()
+	m.whole(whole, r)
+	maps.Copy(w.Header(), whole.Header())
+	w.WriteHeader(whole.Code)
+	_, _ = w.Write(whole.Body.Next(n))
+}
+
+func TestABrokenBodyIsResumed(t *testing.T) {
+	for _, c := range []struct {
+		parts   []int           // bytes that the first responses deliver
+		waits   []time.Duration // in seconds
+		last    string          // the last range requested
+		failure string
+	}{
+		{[]int{100, 100, 100, 100, 100, 100, 100}, nil, "bytes=700-", ""},
+		{[]int{0}, []time.Duration{1}, "", ""},
+		{[]int{100, 0, 0, 100, 0}, []time.Duration{1, 2, 1}, "bytes=200-", ""},
+		{[]int{0, 0, 0, 0, 0, 0}, []time.Duration{1, 2, 4, 8, 16}, "", "interrupted"},
+	} {
+		m := newMirror(t)
+		var requests atomic.Int64
+		m.serve = func(w http.ResponseWriter, r *http.Request) {
+			if i := int(requests.Add(1)) - 1; i < len(c.parts) {
+				m.sendPart(w, r, c.parts[i])
+			} else {
+				m.whole(w, r)
+			}
+		}
+		if c.failure == "" {
+			m.mustFetch(t)
+		} else {
+			m.mustFail(t, c.failure)
+		}
+		inSeconds := func(got, want time.Duration) bool { return got == want*time.Second }
+		if !slices.EqualFunc(m.waits, c.waits, inSeconds) || m.ranges[len(m.ranges)-1] != c.last {
+			t.Errorf("parts of %d bytes: waited %v, and asked for %q", c.parts, m.waits, m.ranges)
+		}
+	}
+}
+
+func TestADownloadOutlastsAShortOutage(t *testing.T) {
+	m := newMirror(t)
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	var requests atomic.Int64
+	m.serve = func(w http.ResponseWriter, r *http.Request) {
+		switch requests.Add(1) {
+		case 1:
+			m.sendPart(w, r, 100)
+		case 2, 3:
+			http.Redirect(w, r, closed.URL, http.StatusFound)
+		default:
+			m.whole(w, r)
+		}
+	}
+	m.mustFetch(t)
+	if want := []time.Duration{time.Second, 2 * time.Second}; !slices.Equal(m.waits, want) {
+		t.Errorf("waited %v, want %v", m.waits, want)
 	}
 }
 

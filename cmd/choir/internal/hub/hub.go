@@ -85,8 +85,8 @@ func Fetch(
 	}
 	usable := m.isUsable()
 	if c.Offline && !usable {
-		return "", fmt.Errorf("%w: the model is not cached in %s, and HF_HUB_OFFLINE is set",
-			ErrUnreachable, c.Cache)
+		return "", fmt.Errorf("%w: the model is not cached in %s, and %s",
+			ErrUnreachable, c.Cache, offlineCause)
 	}
 	defer m.client.CloseIdleConnections()
 	// `failure` holds the first download error. It is tracked separately because textencoder.Check

@@ -363,3 +363,13 @@ func TestFromEnvironment(t *testing.T) {
 		}
 	}
 }
+
+// As in huggingface_hub, HF_HUB_OFFLINE decides unless it is empty.
+func TestTransformersOfflineIsObeyed(t *testing.T) {
+	for hubOffline, want := range map[string]bool{"": true, "0": false} {
+		env := map[string]string{"TRANSFORMERS_OFFLINE": "1", "HF_HUB_OFFLINE": hubOffline}
+		if c := hub.FromEnvironment(func(key string) string { return env[key] }); c.Offline != want {
+			t.Errorf("with %v, Offline is %v", env, c.Offline)
+		}
+	}
+}

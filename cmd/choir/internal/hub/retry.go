@@ -25,8 +25,7 @@ const (
 // It waits 1, 2, 4, 8 and 16 seconds, or longer if the hub requests it.
 func (m *cachedModel) send(r *http.Request) (*http.Response, error) {
 	var cause error
-	client := retryablehttp.Client{HTTPClient: m.client, RetryMax: maxRetries,
-		RetryWaitMin: time.Second, RetryWaitMax: time.Minute}
+	client := retryablehttp.Client{HTTPClient: m.client, RetryMax: maxRetries}
 	client.CheckRetry = func(ctx context.Context, resp *http.Response, err error) (bool, error) {
 		if retry, _ := retryablehttp.DefaultRetryPolicy(ctx, resp, err); !retry || isOffline(err) {
 			return false, nil
@@ -41,11 +40,8 @@ func (m *cachedModel) send(r *http.Request) (*http.Response, error) {
 		}
 		return true, nil
 	}
-	client.Backoff = func(first, limit time.Duration, retries int, resp *http.Response) time.Duration {
-		wait := max(requestedWait(resp), retryablehttp.DefaultBackoff(first, limit, retries, nil))
-		wait = min(wait, maxWait-m.waited)
-		m.waited += wait
-		return m.BeforeRetry(wait, cause)
+	client.Backoff = func(_, _ time.Duration, retries int, resp *http.Response) time.Duration {
+		return m.backOff(retries, resp, cause)
 	}
 	client.ErrorHandler = func(_ *http.Response, err error, _ int) (*http.Response, error) {
 		return nil, cmp.Or(withoutURL(err), cause)
@@ -53,8 +49,16 @@ func (m *cachedModel) send(r *http.Request) (*http.Response, error) {
 	return client.Do(&retryablehttp.Request{Request: r})
 }
 
-// isOffline reports whether the hub cannot be reached or stays silent. Such a request is not
-// repeated, so that a machine without a network soon goes on with its cache.
+// backOff announces a retry, and returns the time to wait before it. resp may be nil.
+func (m *cachedModel) backOff(retries int, resp *http.Response, cause error) time.Duration {
+	wait := retryablehttp.DefaultBackoff(time.Second, time.Minute, retries, nil)
+	wait = min(max(wait, requestedWait(resp)), maxWait-m.waited)
+	m.waited += wait
+	return m.BeforeRetry(wait, cause)
+}
+
+// isOffline reports whether the hub cannot be reached or stays silent. send does not repeat such a
+// request, so that a machine without a network soon goes on with its cache.
 func isOffline(err error) bool {
 	if failed, ok := errors.AsType[net.Error](err); ok && failed.Timeout() {
 		return true
