@@ -63,6 +63,10 @@ for messages in [*(ask(row["question"]) for row in rows[:3]), talk + ask("Tea?")
         chunks = [event.chunk for event in stream if event.type == "chunk"]
     assert "".join(c.choices[0].delta.content or "" for c in chunks[:-1]) == want
     assert chunks[-1].usage == whole.usage
+    if stop := want[1:4]:
+        cut = client.chat.completions.create(model="replies", messages=messages, max_tokens=4096, stop=stop)
+        assert cut.choices[0].message.content == want.partition(stop)[0], (cut, want)
+        assert cut.usage.prompt_tokens == ids.shape[1]
 
 
 def sample(seed, **options):

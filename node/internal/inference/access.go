@@ -65,12 +65,13 @@ func (s *Server) admitOrigin(w http.ResponseWriter, r *http.Request) bool {
 	}
 	h.Set("Access-Control-Allow-Origin", origins[0])
 	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
-		h.Set("Access-Control-Expose-Headers", binaryHeader)
+		h.Set("Access-Control-Expose-Headers", "Retry-After, "+binaryHeader)
 		return true
 	}
 	h.Set("Access-Control-Allow-Methods", "GET, POST")
-	h.Set("Access-Control-Allow-Headers",
-		"Authorization, Content-Type, Content-Encoding, "+binaryHeader)
+	// A configured origin may send any header. SDKs add their own, such as X-Stainless-OS.
+	h["Access-Control-Allow-Headers"] = r.Header.Values("Access-Control-Request-Headers")
+	h.Add("Vary", "Access-Control-Request-Headers")
 	h.Set("Access-Control-Max-Age", "600")
 	if r.Header.Get("Access-Control-Request-Private-Network") == "true" {
 		// The browser requires this header when a public page calls a private network address.

@@ -3,11 +3,13 @@ package inference
 import (
 	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"choir.example/internal/data/schemas"
@@ -18,11 +20,27 @@ import (
 
 const chatPath = "/v1/chat/completions"
 
+// isOpenAIPath reports whether a path belongs to OpenAI's API, whose errors have their own form.
+func isOpenAIPath(path string) bool { return path == "/v1" || strings.HasPrefix(path, "/v1/") }
+
 // chatModels handles GET /v1/models, which lists the models that generate texts.
 func (s *Server) chatModels(w http.ResponseWriter, _ *http.Request) {
 	models := s.models()
 	openai.WriteModels(w, slices.DeleteFunc(slices.Sorted(maps.Keys(models)),
 		func(name string) bool { return models[name].model.Schema.Problem() != schemas.Texts }))
+}
+
+// chatModel handles GET /v1/models/NAME.
+func (s *Server) chatModel(w http.ResponseWriter, r *http.Request, m *release) {
+	if m.model.Schema.Problem() != schemas.Texts {
+		s.fail(w, r, newRequestError(failedModel, noRepliesError(m)))
+		return
+	}
+	openai.WriteModel(w, m.model.Name)
+}
+
+func noRepliesError(m *release) error {
+	return fmt.Errorf("model %s does not reply to texts; use /v2/models/%[1]s/infer", m.model.Name)
 }
 
 // chat handles POST /v1/chat/completions. A completion is a prediction for one row, whose first
@@ -58,6 +76,7 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) {
 	case r.Context().Err() == nil: // a client that has left is no failure of the release
 		s.stats.recordFailure(m)
 		s.deps.Metrics.failures.WithLabelValues(reasonOf(err)).Inc()
+		setErrorHeaders(w.Header(), err)
 		reply.Fail(failureCodes[reasonOf(err)], reasonOf(err), err)
 	}
 }
@@ -73,11 +92,12 @@ func (s *Server) complete(r *http.Request, m *release, reply *openai.Reply) erro
 	}
 	reply.ID = hex.EncodeToString(p.id[:])
 	result, err := s.generate(r.Context(), m, x, q.Options, reply.Add)
-	if err == nil {
-		s.recent.add(p)
-		reply.Finish(result)
+	if err != nil && !errors.Is(err, openai.ErrStopped) {
+		return err
 	}
-	return err
+	s.recent.add(p)
+	reply.Finish(result)
+	return nil
 }
 
 // chatRow returns the features of the row that holds a request's question, and the prediction to
@@ -88,8 +108,7 @@ func (s *Server) chatRow(m *release, q *openai.Request) (x []float32, _ *predict
 		func(c schemas.Column) bool { return c.KeepsText() && c.Name != schema.Label })
 	switch n := len(q.Question()); {
 	case schema.Problem() != schemas.Texts || input < 0:
-		return nil, nil, newRequestError(failedInputs, fmt.Errorf("model %s does not reply to "+
-			"texts; use /v2/models/%[1]s/infer", m.model.Name))
+		return nil, nil, newRequestError(failedInputs, noRepliesError(m))
 	case n > textvalue.MaxBytes:
 		return nil, nil, newRequestError(failedInputs, fmt.Errorf(
 			"the last message has %d bytes; expected at most %d", n, textvalue.MaxBytes))

@@ -61,15 +61,42 @@ func TestChatLimitsAndOptions(t *testing.T) {
 	with := func(messages string) string { return `{"model":"toy","messages":[` + messages + `]}` }
 	long := `{"role":"user","content":"` + strings.Repeat("secret", 500) + `"}`
 	const parts = `{"role":"user","content":[{"type":"text","text":"ab"}]}`
+	const tool = `{"type":"function","function":{"name":"secret"}}`
+	const tools = `,"tools":[` + tool + `]`
+	allowed := func(mode string) string {
+		return tools + `,"tool_choice":{"type":"allowed_tools","allowed_tools":{"mode":"` + mode + `"}}`
+	}
 	for body, want := range map[string]string{
 		chatBody("tea?", `,"n":1,"stop":null,"user":"u"`):   "4 bytes, 1 messages, 256 tokens",
 		chatBody("tea?", `,"max_completion_tokens":9`):      "9 tokens",
 		with(`{"role":"developer","content":"x"},` + parts): "2 bytes, 2 messages",
 
-		chatBody("secret", `,"max_tokens":1025`):                 "expected 1 to 1024",
+		chatBody("tea?", `,"max_tokens":128000`):                "1024 tokens",
+		chatBody("tea?", `,"max_completion_tokens":1025`):       "1024 tokens",
+		chatBody("tea?", `,"stop":"s, 1"`):                      `"content":"4 byte"`,
+		chatBody("tea?", `,"stop":["","x"," m"]`):               `"content":"4 bytes, 1"`,
+		chatBody("tea?", `,"user":"u","safety_identifier":"u"`): "4 bytes",
+
+		chatBody("tea?", tools):                         "4 bytes",
+		chatBody("tea?", tools+`,"tool_choice":"none"`): "4 bytes",
+		chatBody("tea?", tools+`,"tool_choice":"auto"`): "4 bytes",
+		chatBody("tea?", allowed("auto")):               "4 bytes",
+		chatBody("tea?", `,"functions":[{"name":"f"}]`): "4 bytes",
+
+		chatBody("tea?", tools+`,"tool_choice":"required"`):    "tool_choice forces a call",
+		chatBody("tea?", tools+`,"tool_choice":`+tool):         "tool_choice forces a call",
+		chatBody("tea?", allowed("required")):                  "tool_choice forces a call",
+		chatBody("tea?", `,"function_call":{"name":"secret"}`): "function_call forces a call",
+
+		chatBody("tea?", `,"user":"secret","safety_identifier":"u"`):    "differ",
+		chatBody("tea?", `,"stop":["secret",1]`):                        "expected a string",
+		chatBody("tea?", `,"stop":"`+strings.Repeat("secret", 43)+`"`):  "at most 256 bytes",
+		chatBody("tea?", `,"stop":[`+strings.Repeat(`"a",`, 16)+`"a"]`): "at most 16 strings",
+
+		chatBody("secret", `,"max_tokens":0`):                    "expected at least 1",
 		chatBody("secret", `,"max_tokens":"secret"`):             "max_tokens has the wrong type",
 		chatBody("secret", `,"temperature":3`):                   "expected 0 to 2",
-		chatBody("secret", `,"stop":"secret"`):                   "stop is not supported",
+		chatBody("secret", `,"n":2`):                             "n is not supported",
 		chatBody(strings.Repeat("secret", 513), ""):              "expected at most 3072",
 		with(strings.Repeat(long+",", 5) + long):                 "expected at most 16384",
 		with(""):                                                 "expected 1 to 64",
@@ -80,6 +107,41 @@ func TestChatLimitsAndOptions(t *testing.T) {
 		got := ask(s.handler(), "POST", chatPath, body, nil).Body.String()
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%.100s: got %s, want %q", body, got, want)
+		}
+	}
+}
+
+func TestRoutesUnderV1HaveOpenAIsForm(t *testing.T) {
+	s := answeringServer(t)
+	check := func(method, path string, code int, want string) {
+		t.Helper()
+		w := ask(s.handler(), method, path, "", nil)
+		if w.Code != code || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%s %s: got %d %s, want %d %s", method, path, w.Code, w.Body, code, want)
+		}
+	}
+	check("GET", "/v1/models/toy", 404, "does not reply to texts")
+	serveTexts(t, s, echo)
+	check("GET", "/v1/models/toy", 200, `"id":"toy","object":"model"`)
+	check("GET", "/v1/models/other", 404, `{"error":{"code":"model"`)
+	check("POST", "/v1/responses", 404, `{"error":{"code":"path"`)
+	check("GET", "/v1", 404, `{"error":{"code":"path"`)
+	check("DELETE", "/v1/models/toy", 405, `{"error":{"code":"method"`)
+}
+
+func TestAPageCanReadWhenToRetry(t *testing.T) {
+	s := answeringServer(t)
+	serveTexts(t, s, echo)
+	s.origins = []string{"https://shop.example"}
+	s.generations.length = maxGenerations
+	s.generations.since = s.deps.Now()
+	for path, body := range map[string]string{chatPath: chatBody("hi", ""),
+		inferPath: `{"inputs":[{"name":"question","datatype":"BYTES","shape":[1],"data":["hi"]}]}`} {
+		w := ask(s.handler(), "POST", path, body,
+			func(r *http.Request) { r.Header.Set("Origin", s.origins[0]) })
+		if h := w.Header(); w.Code != 429 || h.Get("Retry-After") == "" ||
+			!strings.Contains(h.Get("Access-Control-Expose-Headers"), "Retry-After") {
+			t.Errorf("%s: %d, %v", path, w.Code, h)
 		}
 	}
 }
@@ -145,8 +207,8 @@ func TestGenerationsAreBoundedAndStopped(t *testing.T) {
 	for range maxGenerations {
 		streams = append(streams, post())
 	}
-	if r := post(); r.StatusCode != http.StatusTooManyRequests {
-		t.Errorf("one request too many gets %s", r.Status)
+	if r := post(); r.StatusCode != http.StatusTooManyRequests || r.Header.Get("Retry-After") == "" {
+		t.Errorf("one request too many gets %s, %v", r.Status, r.Header)
 	}
 	for _, r := range streams[1:] {
 		_ = r.Body.Close()

@@ -3,6 +3,7 @@ package inference
 import (
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"choir.example/node/internal/openai"
@@ -71,15 +72,23 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if strings.HasSuffix(r.URL.Path, "/infer") || r.URL.Path == chatPath {
 		s.deps.Metrics.failures.WithLabelValues(reason).Inc()
 	}
-	switch reason {
-	case failedToken:
-		w.Header().Set("WWW-Authenticate", `Bearer realm="choir"`)
-	case failedEncoding:
-		w.Header().Set("Accept-Encoding", "gzip, deflate")
-	}
-	if strings.HasPrefix(r.URL.Path, "/v1/") {
+	setErrorHeaders(w.Header(), err)
+	if isOpenAIPath(r.URL.Path) {
 		openai.WriteError(w, failureCodes[reason], reason, err)
 		return
 	}
 	ReplyError(w, failureCodes[reason], err)
+}
+
+// setErrorHeaders sets the headers that tell a client how to repeat a failed request.
+func setErrorHeaders(h http.Header, err error) {
+	switch reasonOf(err) {
+	case failedToken:
+		h.Set("WWW-Authenticate", `Bearer realm="choir"`)
+	case failedEncoding:
+		h.Set("Accept-Encoding", "gzip, deflate")
+	}
+	if full, ok := errors.AsType[queueFullError](err); ok {
+		h.Set("Retry-After", strconv.Itoa(int(full.retryAfter.Seconds())))
+	}
 }

@@ -16,14 +16,9 @@ import (
 const (
 	defaultReplyTokens = 256
 	maxReplyTokens     = 1024
-	maxGenerations     = 8 // running or waiting, for all models together
 )
 
-var (
-	errQueueFull = newRequestError(failedBusy, fmt.Errorf(
-		"%d texts are already being generated or waiting; retry later", maxGenerations))
-	errRecalled = newRequestError(failedModel, errors.New("the release has just been recalled"))
-)
+var errRecalled = newRequestError(failedModel, errors.New("the release has just been recalled"))
 
 // generate queues one generation, and passes each piece of the text to emit.
 func (s *Server) generate(
@@ -32,10 +27,10 @@ func (s *Server) generate(
 	if m.model.External == nil || m.model.External.Generate == nil {
 		return r, fmt.Errorf("model %s has no trainer on this node", m.model.Name)
 	}
-	defer s.generations.Add(-1)
-	if s.generations.Add(1) > maxGenerations {
-		return r, errQueueFull
+	if err := s.generations.enter(s.deps.Now()); err != nil {
+		return r, err
 	}
+	defer func() { s.generations.leave(s.deps.Now()) }()
 	r, err = m.model.External.Generate(ctx, x, o, func(piece string) error {
 		if _, recalled := s.recalledBlobs.Load(m.digest); recalled {
 			return errRecalled

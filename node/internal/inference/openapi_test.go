@@ -236,11 +236,13 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 		switch {
 		case strings.HasSuffix(path, "/infer"):
 			c.body = nodetest.Request
+		case path == "/v1/models/{name}":
+			serveTexts(t, s, echo)
 		case path == chatPath:
 			c.body = chatBody(name, "")
 			serveTexts(t, s, echo)
 			if name == "again" {
-				s.generations.Store(maxGenerations)
+				s.generations.length = maxGenerations
 			} else if name == "no store" {
 				s.models()["toy"].model.External.Generate = nil
 			}

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/names"
 	"choir.example/internal/reasons"
+	"choir.example/node/internal/openai"
 )
 
 // openAPI is the OpenAPI description of all routes.
@@ -53,6 +54,7 @@ func (s *Server) routes() []route {
 		{"GET", "/v2/tables/{table}/unavailable", s.handleUnavailable},
 		{"POST", "/v2/tables/{table}/unavailable", s.handleUnavailable},
 		{"GET", "/v1/models", s.chatModels},
+		{"GET", "/v1/models/{name}", s.withModel(s.chatModel)},
 		{"POST", chatPath, s.chat},
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
@@ -90,14 +92,22 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 				allowed = append(allowed, method)
 			}
 		}
-		if allowed != nil {
+		switch {
+		case allowed != nil:
 			w.Header().Set("Allow", strings.Join(allowed, ", "))
-			ReplyError(w, http.StatusMethodNotAllowed,
-				fmt.Errorf("method %s is not allowed: %s requires %s", r.Method, r.URL.Path,
-					strings.Join(allowed, " or ")))
-			return
+			err := fmt.Errorf("method %s is not allowed: %s requires %s", r.Method, r.URL.Path,
+				strings.Join(allowed, " or "))
+			if isOpenAIPath(r.URL.Path) {
+				openai.WriteError(w, http.StatusMethodNotAllowed, "method", err)
+			} else {
+				ReplyError(w, http.StatusMethodNotAllowed, err)
+			}
+		case isOpenAIPath(r.URL.Path):
+			openai.WriteError(w, http.StatusNotFound, "path",
+				fmt.Errorf("%.100q is not supported; use %s or /v1/models", r.URL.Path, chatPath))
+		default:
+			ReplyError(w, http.StatusNotFound, reasons.New(reasons.UnknownPath, r.URL.Path).Err())
 		}
-		ReplyError(w, http.StatusNotFound, reasons.New(reasons.UnknownPath, r.URL.Path).Err())
 	}
 }
 

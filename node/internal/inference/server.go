@@ -60,10 +60,9 @@ type Server struct {
 	scoring *semaphore.Weighted
 	// current maps each model name to its served release. Writers replace the whole map with a
 	// modified copy, so readers need no lock.
-	current  atomic.Pointer[map[string]*release]
-	inFlight atomic.Int64 // number of predictions in progress
-	// generations counts the texts that are being generated or waiting for a trainer.
-	generations atomic.Int64
+	current     atomic.Pointer[map[string]*release]
+	inFlight    atomic.Int64 // number of predictions in progress
+	generations generationQueue
 	// recommenders is the number of served recommender models. The row limit Deps.HistoryRows is
 	// divided among them.
 	recommenders atomic.Int64

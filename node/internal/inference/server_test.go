@@ -436,10 +436,13 @@ func preflight(origin string) func(*http.Request) {
 	return func(r *http.Request) {
 		r.Header.Set("Origin", origin)
 		r.Header.Set("Access-Control-Request-Method", "POST")
-		r.Header.Set("Access-Control-Request-Headers", "content-type")
+		r.Header.Set("Access-Control-Request-Headers", sdkHeaders)
 		r.Header.Set("Access-Control-Request-Private-Network", "true")
 	}
 }
+
+// sdkHeaders are some of the headers that OpenAI's JavaScript SDK sends.
+const sdkHeaders = "authorization,content-type,x-stainless-os,x-stainless-retry-count"
 
 // Pages of configured origins can send requests and read the replies.
 func TestOwnPagesMayAsk(t *testing.T) {
@@ -466,7 +469,7 @@ func TestOwnPagesMayAsk(t *testing.T) {
 			t.Errorf("preflight of %s: %d, allowed %q", origin, w.Code, allowed)
 		}
 		if ours && (w.Header().Get("Access-Control-Allow-Private-Network") != "true" ||
-			!strings.Contains(w.Header().Get("Access-Control-Allow-Headers"), "Content-Type")) {
+			w.Header().Get("Access-Control-Allow-Headers") != sdkHeaders) {
 			t.Errorf("preflight of %s: %v", origin, w.Header())
 		}
 		w = ask(h, "POST", inferPath, nodetest.Request,

@@ -1,7 +1,9 @@
 package openai
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -13,6 +15,9 @@ import (
 // writeTimeout limits how long a client that does not read its stream can hold up the trainer.
 const writeTimeout = 10 * time.Second
 
+// ErrStopped means that a reply has reached a stop sequence, and is complete.
+var ErrStopped = errors.New("the reply has reached a stop sequence")
+
 // Reply writes one completion, either at once or as a stream of server-sent events. It sends
 // nothing before the first piece, so that an early failure still has its status code.
 type Reply struct {
@@ -23,7 +28,9 @@ type Reply struct {
 	To      http.ResponseWriter
 
 	text      strings.Builder
-	streaming bool // the stream's headers have been sent
+	undecided string // text that is held back, because it may begin a stop sequence
+	stopped   bool   // the text has reached a stop sequence
+	streaming bool   // the stream's headers have been sent
 }
 
 type object = map[string]any
@@ -41,8 +48,26 @@ func (r *Reply) chunk(delta object, finish any) object {
 		object{"index": 0, "delta": delta, "finish_reason": finish})
 }
 
-// Add adds a piece of the text. It returns an error if the client is gone.
+// Add adds a piece of the text. It returns ErrStopped once the text is complete, or another error
+// if the client is gone.
 func (r *Reply) Add(piece string) error {
+	if r.stopped {
+		return ErrStopped
+	}
+	var text string
+	text, r.stopped = cutAtStop(r.undecided+piece, r.Request.Stop)
+	if r.stopped {
+		r.undecided = ""
+		return cmp.Or(r.send(text), ErrStopped)
+	}
+	text, r.undecided = splitUndecided(text, r.Request.Stop)
+	return r.send(text)
+}
+
+func (r *Reply) send(piece string) error {
+	if piece == "" {
+		return nil
+	}
 	if !r.Request.Stream {
 		r.text.WriteString(piece)
 		return nil
@@ -52,6 +77,10 @@ func (r *Reply) Add(piece string) error {
 
 // Finish ends the reply. Write errors are ignored, because they mean that the client is gone.
 func (r *Reply) Finish(result generation.Result) {
+	_ = r.send(r.undecided)
+	if r.stopped {
+		result.Finish = generation.Stop
+	}
 	usage := object{"prompt_tokens": result.PromptTokens, "completion_tokens": result.ReplyTokens,
 		"total_tokens": result.PromptTokens + result.ReplyTokens}
 	if !r.Request.Stream {
@@ -98,9 +127,16 @@ func (r *Reply) event(data []byte) error {
 func WriteModels(w http.ResponseWriter, names []string) {
 	models := []object{}
 	for _, name := range names {
-		models = append(models, object{"id": name, "object": "model", "created": 0, "owned_by": "choir"})
+		models = append(models, modelBody(name))
 	}
 	write(w, http.StatusOK, object{"object": "list", "data": models})
+}
+
+// WriteModel describes one model.
+func WriteModel(w http.ResponseWriter, name string) { write(w, http.StatusOK, modelBody(name)) }
+
+func modelBody(name string) object {
+	return object{"id": name, "object": "model", "created": 0, "owned_by": "choir"}
 }
 
 // WriteError sends an error. `code` is its machine-readable reason.

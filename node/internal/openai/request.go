@@ -1,6 +1,6 @@
 // Package openai reads requests and writes replies in the format of OpenAI's Chat Completions API,
 // which most clients of language models speak. It covers plain text conversations, and rejects the
-// options that would otherwise be ignored silently.
+// options that a reply would otherwise violate silently. Tools may be offered, and are never called.
 //
 // Its errors never quote a message, because clients and proxies log errors.
 package openai
@@ -27,6 +27,7 @@ type Request struct {
 	Model string
 	User  string // identifies the customer; may be empty
 	generation.Options
+	Stop         []string // the reply ends before the first of these texts; none is empty
 	HasSeed      bool
 	Stream       bool
 	IncludeUsage bool // a stream ends with the numbers of tokens
@@ -41,6 +42,8 @@ type requestBody struct {
 		Role    string
 		Content json.RawMessage
 	}
+	SafetyIdentifier    string `json:"safety_identifier"` // OpenAI's newer name for user
+	Stop                any
 	MaxTokens           *int `json:"max_tokens"`
 	MaxCompletionTokens *int `json:"max_completion_tokens"`
 	Temperature         float64
@@ -58,13 +61,13 @@ var unsupported = []struct {
 	name    string
 	neutral []string
 }{
-	{"n", []string{`1`}}, {"stop", []string{`[]`}}, {"tools", []string{`[]`}},
-	{"functions", []string{`[]`}}, {"logprobs", []string{`false`}}, {"logit_bias", []string{`{}`}},
+	{"n", []string{`1`}}, {"logprobs", []string{`false`}}, {"logit_bias", []string{`{}`}},
 	{"frequency_penalty", []string{`0`}}, {"presence_penalty", []string{`0`}},
 	{"response_format", []string{`{"type":"text"}`}}, {"modalities", []string{`["text"]`}},
 }
 
-// ParseRequest decodes and checks a request's body. Its max_tokens defaults to defaultTokens.
+// ParseRequest decodes and checks a request's body. Its max_tokens defaults to defaultTokens, and is
+// capped at maxTokens.
 func ParseRequest(body []byte, defaultTokens, maxTokens int) (*Request, error) {
 	var b requestBody
 	var keys map[string]any
@@ -80,9 +83,19 @@ func ParseRequest(body []byte, defaultTokens, maxTokens int) (*Request, error) {
 			return nil, fmt.Errorf("%s is not supported; remove it", option.name)
 		}
 	}
-	r := &Request{Model: b.Model, User: b.User, Stream: b.Stream,
-		IncludeUsage: b.StreamOptions.IncludeUsage}
-	r.MaxTokens = *cmp.Or(b.MaxCompletionTokens, b.MaxTokens, &defaultTokens)
+	for _, name := range []string{"tool_choice", "function_call"} {
+		if forcesCall(keys[name]) {
+			return nil, fmt.Errorf("%s forces a call, but the model cannot call tools; "+
+				"expected auto or none", name)
+		}
+	}
+	stop, err := parseStop(b.Stop)
+	if err != nil {
+		return nil, err
+	}
+	r := &Request{Model: b.Model, User: cmp.Or(b.User, b.SafetyIdentifier), Stop: stop,
+		Stream: b.Stream, IncludeUsage: b.StreamOptions.IncludeUsage}
+	r.MaxTokens = min(*cmp.Or(b.MaxCompletionTokens, b.MaxTokens, &defaultTokens), maxTokens)
 	r.Temperature, r.TopP = b.Temperature, *cmp.Or(b.TopP, new(1.0))
 	if b.Seed != nil {
 		r.Seed, r.HasSeed = uint32(*b.Seed), true
@@ -90,8 +103,11 @@ func ParseRequest(body []byte, defaultTokens, maxTokens int) (*Request, error) {
 	switch {
 	case r.Model == "":
 		return nil, errors.New("model is missing; GET /v1/models lists the models")
-	case r.MaxTokens < 1 || r.MaxTokens > maxTokens:
-		return nil, fmt.Errorf("max_tokens is %d; expected 1 to %d", r.MaxTokens, maxTokens)
+	case b.SafetyIdentifier != "" && b.SafetyIdentifier != r.User:
+		return nil, errors.New("user and safety_identifier differ, but a row has one owner; " +
+			"send only one of them")
+	case r.MaxTokens < 1:
+		return nil, fmt.Errorf("max_tokens is %d; expected at least 1", r.MaxTokens)
 	case r.Temperature < 0 || r.Temperature > 2:
 		return nil, fmt.Errorf("temperature is %v; expected 0 to 2", r.Temperature)
 	case r.TopP < 0 || r.TopP > 1:
@@ -100,6 +116,15 @@ func ParseRequest(body []byte, defaultTokens, maxTokens int) (*Request, error) {
 		r.Temperature = 0
 	}
 	return r, r.readMessages(&b)
+}
+
+// forcesCall reports whether a value of tool_choice or function_call rules out a reply in words.
+func forcesCall(choice any) bool {
+	if named, ok := choice.(object); ok {
+		allowed, _ := named["allowed_tools"].(object)
+		return allowed["mode"] != "auto"
+	}
+	return choice != nil && choice != "auto" && choice != "none"
 }
 
 func (r *Request) readMessages(b *requestBody) error {
