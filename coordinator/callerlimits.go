@@ -2,8 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"net"
-	"strings"
 	"sync"
 
 	choirv1 "choir.example/proto/choir/v1"
@@ -12,7 +10,6 @@ import (
 	"choir.example/privacy/seal"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 )
 
@@ -26,7 +23,9 @@ const (
 	// A node keeps one secure aggregation stream (the Exchange RPC) open for each masked job. These
 	// streams have a separate limit so that they cannot block the node's other calls.
 	maxExchangesPerCaller = 64
-	maxAnonymousCalls     = 16 // per IP address, for callers without a certificate
+	// All callers without a certificate share one allowance. Their addresses say nothing, because a
+	// whole fleet may be behind one proxy.
+	maxAnonymousCalls = 1024
 )
 
 // callerLimits tracks the calls and upload bytes that each caller has in progress.
@@ -34,8 +33,7 @@ type callerLimits struct {
 	mu    sync.Mutex // guards the fields below
 	calls map[string]int
 	bytes map[string]int64
-	// enrolmentLocks holds one lock per IP address, so that only one enrolment from each address
-	// runs at a time.
+	// enrolmentLocks holds one lock per name, so that a caller's repeated requests take turns.
 	enrolmentLocks map[string]chan struct{}
 	// lockUsers counts the callers that hold or wait for each enrolment lock. A lock is deleted
 	// when its count reaches 0.
@@ -86,23 +84,23 @@ func (l *callerLimits) acquireBytes(node string, n, limit int64) (done func(), e
 	}, nil
 }
 
-// lockEnrolment acquires the enrolment lock of an address, so that only one enrolment from that
-// address runs at a time.
-func (l *callerLimits) lockEnrolment(ctx context.Context, address string) (done func(), err error) {
+// lockEnrolment acquires the enrolment lock of a name, so that only one enrolment of that name runs
+// at a time.
+func (l *callerLimits) lockEnrolment(ctx context.Context, name string) (done func(), err error) {
 	l.mu.Lock()
-	lane, ok := l.enrolmentLocks[address]
+	lane, ok := l.enrolmentLocks[name]
 	if !ok {
 		lane = make(chan struct{}, 1)
-		l.enrolmentLocks[address] = lane
+		l.enrolmentLocks[name] = lane
 	}
-	l.lockUsers[address]++
+	l.lockUsers[name]++
 	l.mu.Unlock()
 	leave := func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.lockUsers[address]--; l.lockUsers[address] == 0 {
-			delete(l.lockUsers, address)
-			delete(l.enrolmentLocks, address)
+		if l.lockUsers[name]--; l.lockUsers[name] == 0 {
+			delete(l.lockUsers, name)
+			delete(l.enrolmentLocks, name)
 		}
 	}
 	select {
@@ -111,7 +109,7 @@ func (l *callerLimits) lockEnrolment(ctx context.Context, address string) (done 
 	case <-ctx.Done():
 		leave()
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"another enrolment from %s is in progress; try again later", address)
+			"another enrolment of %s is in progress; try again later", name)
 	}
 }
 
@@ -124,7 +122,7 @@ func (c *Coordinator) admitCall(ctx context.Context, method string) (leave func(
 	case id.Role == seal.RoleCoordinator:
 		return func() {}, nil
 	case id.Role == seal.RoleNone:
-		return c.limits.acquireCall("address "+hostOf(ctx), maxAnonymousCalls)
+		return c.limits.acquireCall("the group of callers without a certificate", maxAnonymousCalls)
 	case method == choirv1.Nodes_Poll_FullMethodName:
 		return c.limits.acquireCall(cluster.CallerName(id)+" (polls)", maxPollsPerCaller)
 	case method == choirv1.Nodes_Upload_FullMethodName:
@@ -133,17 +131,4 @@ func (c *Coordinator) admitCall(ctx context.Context, method string) (leave func(
 		return c.limits.acquireCall(cluster.CallerName(id)+" (secure aggregation)", maxExchangesPerCaller)
 	}
 	return c.limits.acquireCall(cluster.CallerName(id), maxCallsPerCaller)
-}
-
-// hostOf returns the caller's network address without the port.
-func hostOf(ctx context.Context) string {
-	p, ok := peer.FromContext(ctx)
-	if !ok {
-		return ""
-	}
-	host, _, err := net.SplitHostPort(p.Addr.String())
-	if err != nil {
-		return p.Addr.String()
-	}
-	return strings.ToLower(host)
 }

@@ -104,9 +104,9 @@ func TestLimitOfCalls(t *testing.T) {
 	})
 }
 
-// An enrolment waits while another one from the same address is in progress, and is abandoned if
-// its caller cancels it. A caller without a certificate may make only a limited number of
-// concurrent calls of any kind.
+// An enrolment waits while another one of the same name is in progress, and is abandoned if its
+// caller cancels it. Other nodes at the same address do not wait. Callers without a certificate
+// share a limited number of concurrent calls, which does not affect callers with one.
 func TestEnrolmentWaitsItsTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -118,27 +118,36 @@ func TestEnrolmentWaitsItsTurn(t *testing.T) {
 		}
 		request := enrolment(f.token(time.Hour), "a", key)
 		client := choirv1.NewEnrolmentClient(f.connect("c1", nil))
-		leave, err := m.limits.lockEnrolment(t.Context(), "127.0.0.1")
+		leave, err := m.limits.lockEnrolment(t.Context(), "a")
 		if err != nil {
 			t.Fatal(err)
 		}
+		f.enrol("b")
 		answers := make(chan error, maxAnonymousCalls)
 		ctx, cancel := context.WithCancel(f.ctx())
-		for range maxAnonymousCalls {
+		var busy []choirv1.EnrolmentClient // One connection has too few streams.
+		for range 8 {
+			busy = append(busy, choirv1.NewEnrolmentClient(f.connect("c1", nil)))
+		}
+		for i := range maxAnonymousCalls {
 			go func() {
-				_, err := client.Enrol(ctx, request)
+				_, err := busy[i%len(busy)].Enrol(ctx, request)
 				answers <- err
 			}()
 		}
 		waiting := func() int {
 			m.limits.mu.Lock()
 			defer m.limits.mu.Unlock()
-			return m.limits.lockUsers["127.0.0.1"] - 1
+			return m.limits.lockUsers["a"] - 1
 		}
 		f.eventually("all wait for their turn", func() bool { return waiting() == maxAnonymousCalls })
 		if _, err := client.Renew(f.ctx(),
 			&choirv1.RenewRequest{}); status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("one call more: %v", err)
+		}
+		operators := choirv1.NewOperatorsClient(f.connect("c1", f.operator))
+		if _, err := operators.GetStatus(f.ctx(), &choirv1.StatusRequest{}); err != nil {
+			t.Errorf("an operator: %v", err)
 		}
 		if m.replica.State().Nodes["a"].Key != nil {
 			t.Error("it is enrolled out of turn")

@@ -51,6 +51,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/telemetry/scrape"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -142,7 +143,7 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 		cfg.Address = deps.Listener.Addr().String()
 	}
 	if deps.Dial == nil {
-		deps.Dial = dialDirect
+		deps.Dial = dialer.Direct
 	}
 	check := cfg.Validate
 	if deps.Credential == nil {

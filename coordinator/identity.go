@@ -1,14 +1,12 @@
 package coordinator
 
 import (
-	"context"
 	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -127,10 +125,6 @@ func Found(cfg Config, deps Deps, root *seal.Root) error {
 	}
 	id.Voters = []cluster.Voter{{Name: cfg.Name, Address: cfg.Address, Chain: id.Chain}}
 	return id.save(cfg.Dir, box)
-}
-
-func dialDirect(ctx context.Context, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // openUnusedDir opens and locks the directory for a new coordinator. It fails if the directory

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -118,7 +119,7 @@ func postJoin(
 ) (*choirv1.JoinReply, error) {
 	dial := deps.Dial
 	if dial == nil {
-		dial = dialDirect
+		dial = dialer.Direct
 	}
 	var present atomic.Pointer[x509.Certificate]
 	conn, err := rpc.Dial(address, dial, seal.PinnedTLS(token.Root, deps.Now, cluster.ProtoGRPC,

@@ -271,33 +271,32 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 	})
 }
 
-// Enrolments from one address run one at a time. Enrolments from other addresses do not wait for
-// them.
-func TestEnrolmentsOfOneAddressTakeTurns(t *testing.T) {
+// Enrolments of one name run one at a time. Enrolments of other names do not wait for them.
+func TestEnrolmentsOfOneNameTakeTurns(t *testing.T) {
 	t.Parallel()
 	l := newCallerLimits()
-	done, err := l.lockEnrolment(t.Context(), "10.0.0.1")
+	done, err := l.lockEnrolment(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := l.lockEnrolment(ended, "10.0.0.1"); status.Code(err) != codes.ResourceExhausted {
+	if _, err := l.lockEnrolment(ended, "a"); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("two at once: %v", err)
 	}
-	if other, err := l.lockEnrolment(t.Context(), "10.0.0.2"); err != nil {
+	if other, err := l.lockEnrolment(t.Context(), "b"); err != nil {
 		t.Error(err)
 	} else {
 		other()
 	}
 	done()
-	again, err := l.lockEnrolment(t.Context(), "10.0.0.1")
+	again, err := l.lockEnrolment(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)
 	}
 	again()
 	if len(l.enrolmentLocks)+len(l.lockUsers) > 0 {
-		t.Error("addresses are remembered for ever")
+		t.Error("names are remembered for ever")
 	}
 }
 

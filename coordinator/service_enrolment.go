@@ -42,12 +42,7 @@ func (c enrolmentService) Enrol(
 	if _, err := c.dryRun(ctx, req.TokenId, cmd); err != nil {
 		return nil, rpcError("enrol", err)
 	}
-	source := hostOf(ctx)
-	if device.IsName(req.Name) {
-		// Thousands of phones share a carrier's address, and each has shown a token of its own.
-		source = req.Name
-	}
-	done, err := c.acquireEnrolmentSlot(ctx, source)
+	done, err := c.acquireEnrolmentSlot(ctx, req.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +119,7 @@ func (c enrolmentService) Join(
 	// A joining coordinator repeats its request until it is approved. Write only the first request
 	// to the Raft log.
 	if isNew {
-		done, err := c.acquireEnrolmentSlot(ctx, hostOf(ctx))
+		done, err := c.acquireEnrolmentSlot(ctx, req.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -207,11 +202,11 @@ func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Tim
 }
 
 // acquireEnrolmentSlot waits until an enrolment or a join request may proceed. It allows one at a
-// time per source (an address or a device), and only a few in total.
+// time per name, and only a few in total.
 func (c enrolmentService) acquireEnrolmentSlot(
-	ctx context.Context, source string,
+	ctx context.Context, name string,
 ) (done func(), err error) {
-	leave, err := c.limits.lockEnrolment(ctx, source)
+	leave, err := c.limits.lockEnrolment(ctx, name)
 	if err != nil {
 		return nil, err
 	}

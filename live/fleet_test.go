@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/samples"
-	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -115,7 +115,7 @@ func startShop(ctx context.Context, name string) error {
 	}
 	cfg := node.DefaultConfig()
 	cfg.Name, cfg.Dir, cfg.Control = name, filepath.Join("shops", name), false
-	deps := node.Deps{Now: time.Now, Rand: rand.Reader, Dial: tunnel.Dial,
+	deps := node.Deps{Now: time.Now, Rand: rand.Reader, Dial: dialer.TCP,
 		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 	if err := node.Enrol(ctx, cfg, deps, token); err != nil {
 		return err

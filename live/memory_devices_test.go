@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -44,7 +44,7 @@ func TestDeviceProcess(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Device, cfg.Dir, cfg.HTTP, cfg.Memory = true, dir, address, "64MiB"
 	debug.SetMemoryLimit(cfg.SoftLimit())
-	deps := node.Deps{Now: time.Now, Rand: cryptorand.Reader, Dial: tunnel.Dial, Log: slog.Default()}
+	deps := node.Deps{Now: time.Now, Rand: cryptorand.Reader, Dial: dialer.TCP, Log: slog.Default()}
 	token, errToken := seal.ParseToken(strings.TrimSpace(read(t, dir+".token")))
 	schema, errSchema := schemas.ParseSchema([]byte(catalogueSchema))
 	must(cmp.Or(errToken, errSchema))

@@ -27,6 +27,7 @@ install_program() {
     ;;
   wine) have wine x86_64-w64-mingw32-gcc || apt_install wine wine64 gcc-mingw-w64-x86-64-win32 ;;
   promtool) have promtool || unpack_promtool ;;
+  proxies) have haproxy nginx || unpack_proxies ;;
   postgres) have_postgres || install_postgres ;;
   linters) install_linters ;;
   *) echo "no rule installs $1" && return 1 ;;
@@ -49,6 +50,15 @@ unpack_promtool() {
   once apt-get update && cd "$work" && apt-get download prometheus &&
     dpkg -x prometheus_*.deb prometheus
 }
+
+# unpack_proxies likewise only unpacks HAProxy and nginx, with HAProxy's less common libraries.
+unpack_proxies() (
+  once apt-get update && mkdir -p "$work/proxies" && cd "$work/proxies" || exit 1
+  libraries=$(apt-cache depends --important haproxy libopentracing-c-wrapper0 |
+    awk '/Depends: lib(lua|opentracing|jemalloc)/ { print $2 }')
+  apt-get download haproxy nginx $libraries || exit 1
+  for package in *.deb; do dpkg -x "$package" . || exit 1; done
+)
 
 # Debian installs PostgreSQL's server programs outside the PATH.
 have_postgres() { have psql && { have initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb'; }; }

@@ -7,14 +7,15 @@ import (
 	"net"
 	"sync"
 
+	"choir.example/internal/rpc/dialer"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 )
 
-// Dialer connects to an address.
-type Dialer = func(ctx context.Context, address string) (net.Conn, error)
+// Dialer opens a connection without TLS to an address.
+type Dialer = dialer.Transport
 
 // Dial returns a gRPC client connection, which connects on first use. The error of a failed call
 // contains only the server's message or the underlying connection error, without gRPC's additional
@@ -25,8 +26,8 @@ func Dial(address string, dial Dialer, config *tls.Config,
 	return grpc.NewClient("passthrough:///"+address, append([]grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(c.unary, withTimeoutMessage),
 		grpc.WithChainStreamInterceptor(c.stream),
-		grpc.WithContextDialer(c.watch(dial)),
-		grpc.WithTransportCredentials(recordingCredentials{credentials.NewTLS(config), c}),
+		grpc.WithContextDialer(c.connect(dial, config)),
+		grpc.WithTransportCredentials(EstablishedTLS()),
 	}, options...)...)
 }
 
@@ -43,38 +44,16 @@ func (c *dialRecorder) record(err error) {
 	c.failure = err
 }
 
-// watch wraps dial so that its errors are recorded.
-func (c *dialRecorder) watch(dial Dialer) Dialer {
+// connect returns a gRPC dialer that completes the TLS handshake and records the result.
+func (c *dialRecorder) connect(dial Dialer, config *tls.Config) Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := dial(ctx, address)
+		conn, err := dialer.TLS(ctx, dial, address, config)
+		c.record(err)
 		if err != nil {
-			c.record(err)
+			return nil, err
 		}
-		return conn, err
+		return conn, nil
 	}
-}
-
-// recordingCredentials records the result of each TLS handshake in a dialRecorder.
-type recordingCredentials struct {
-	credentials.TransportCredentials
-	connector *dialRecorder
-}
-
-// ClientHandshake performs the TLS handshake and records its result.
-func (h recordingCredentials) ClientHandshake(ctx context.Context, authority string,
-	raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	records := &RecordBatcher{Conn: raw}
-	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, records)
-	h.connector.record(err)
-	if err != nil {
-		return nil, nil, err
-	}
-	return records.Over(conn), info, nil
-}
-
-// Clone returns a copy for another connection of the same client.
-func (h recordingCredentials) Clone() credentials.TransportCredentials {
-	return recordingCredentials{h.TransportCredentials.Clone(), h.connector}
 }
 
 // withCause removes gRPC's additional text from a call's error. If the connection failed, it uses
@@ -90,6 +69,9 @@ func (c *dialRecorder) withCause(err error) error {
 		s = status.New(codes.Unavailable, c.failure.Error())
 	}
 	if u := (*NoResponseError)(nil); errors.As(err, &u) {
+		if dialer.IsBlocked(c.failure) {
+			return &NoResponseError{s, c.failure}
+		}
 		return &NoResponseError{s, u.cause}
 	}
 	return remoteError{s}

@@ -2,16 +2,21 @@ package rpc
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"testing"
+	"time"
 
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 )
@@ -19,8 +24,10 @@ import (
 // Errors contain the text from the server or the dialer, without gRPC's additions. Their code and
 // reason are preserved.
 func TestDialSpeaksPlainly(t *testing.T) {
-	wire, server := bufconn.Listen(1<<16),
-		grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
+	serverTLS, clientTLS := coordinatorTLS(t)
+	wire := bufconn.Listen(1 << 16)
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(serverTLS)),
+		grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
 			return WithReason(status.Error(codes.NotFound, "there is no such job"), NoRounds)
 		}))
 	choirv1.RegisterEnrolmentServer(server,
@@ -38,7 +45,7 @@ func TestDialSpeaksPlainly(t *testing.T) {
 		{func(context.Context, string) (net.Conn, error) { return nil, errors.New("the cable is out") },
 			"the cable is out", "the cable is out", "", codes.Unavailable, codes.Unavailable},
 	} {
-		conn, err := Dial("c1", c.dial, nil, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		conn, err := Dial("c1", c.dial, clientTLS)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,4 +67,21 @@ func TestDialSpeaksPlainly(t *testing.T) {
 	if c := (&dialRecorder{}); c.withCause(io.EOF) != io.EOF || c.withCause(nil) != nil {
 		t.Error("the end of a stream became an error, or none did")
 	}
+}
+
+// coordinatorTLS returns the configurations of a new federation's coordinator and of its client.
+func coordinatorTLS(t *testing.T) (server, client *tls.Config) {
+	root, errRoot := seal.NewRoot("shop", time.Now(), rand.Reader)
+	key, errKey := seal.NewKey(rand.Reader)
+	if err := errors.Join(errRoot, errKey); err != nil {
+		t.Fatal(err)
+	}
+	chain, err := root.Certify(seal.RoleCoordinator, "c1", key.Public().(ed25519.PublicKey),
+		time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server = seal.ServerTLS(&seal.Credential{Chain: chain, Key: key},
+		seal.LineageFrom(root.Certificate()), time.Now, []string{"h2"}, nil)
+	return server, seal.ClientTLS(nil, root.Certificate(), time.Now, "h2", nil)
 }

@@ -18,8 +18,8 @@ import (
 var ErrClosed = errors.New("the server closed the connection")
 
 // NoResponseError is the error of a call that received no response from a server. It carries the
-// gRPC status code. Depending on the cause, it wraps either ErrClosed or the error from verifying
-// the server's certificate. After a network failure it wraps no error.
+// gRPC status code. Depending on the cause, it wraps ErrClosed, the error from verifying the
+// server's certificate, or a proxy's lasting refusal. After a network failure it wraps no error.
 type NoResponseError struct {
 	status *status.Status
 	cause  error

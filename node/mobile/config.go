@@ -17,7 +17,7 @@ import (
 
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/timezone"
-	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -134,7 +134,7 @@ func (s settings) openKeys(dir string) (*seal.Box, error) {
 func dial(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	return tunnel.Dial(ctx, address)
+	return dialer.TCP(ctx, address)
 }
 
 // decode decodes one JSON object. It rejects unknown keys and trailing text.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/rpc"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/privacy/seal"
 
 	"google.golang.org/grpc"
@@ -39,8 +40,8 @@ var peerBackoff = grpc.ConnectParams{
 
 // Wire manages the coordinator's single port and all its connections. Every accepted connection
 // uses TLS 1.3, and the protocol negotiated in the handshake (ALPN) selects gRPC, Raft, gossip or
-// the console. Wire tracks incoming and outgoing connections so that Kill can close them all at
-// once.
+// the console. That connection may arrive inside a WebSocket; see proxied.go. Wire tracks incoming
+// and outgoing connections so that Kill can close them all at once.
 type Wire struct {
 	Listener  net.Listener
 	DialTCP   func(ctx context.Context, address string) (net.Conn, error)
@@ -128,10 +129,9 @@ func (w *Wire) accept() {
 func (w *Wire) handshake(conn *trackedConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
-	turns := &throttledConn{Conn: conn, cpuSlots: w.cpuSlots}
-	tc := tls.Server(&rpc.RecordBatcher{Conn: turns}, w.ServerTLS)
-	err := tc.HandshakeContext(ctx)
-	turns.end()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	tc, err := w.secure(ctx, conn)
+	stop()
 	if err != nil {
 		w.CountRefused()
 		w.Log.Debug("TLS handshake failed", "from", conn.RemoteAddr().String(), "error", err)
@@ -274,13 +274,16 @@ func (w *Wire) dialTLS(
 ) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err := w.dial(ctx, address)
+	var conn *trackedConn
+	transport := func(ctx context.Context, address string) (_ net.Conn, err error) {
+		if conn, err = w.dial(ctx, address); err != nil {
+			return nil, err
+		}
+		return conn, nil
+	}
+	tc, err := dialer.TLS(ctx, transport, address, w.ClientTLS(proto, nil))
 	if err != nil {
 		return nil, fmt.Errorf("dial %s at %s: %w", proto, address, err)
-	}
-	tc := tls.Client(conn, w.ClientTLS(proto, nil))
-	if err := tc.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("dial %s at %s: %w", proto, address, err), conn.Close())
 	}
 	// Record which coordinator this connection leads to. The TLS handshake has already verified its
 	// certificate.
@@ -330,36 +333,10 @@ func (w *Wire) Close() {
 
 // ServerCredentials returns gRPC server credentials for connections whose TLS handshake the Wire
 // has already completed.
-func (w *Wire) ServerCredentials() credentials.TransportCredentials { return completedHandshake{} }
+func (w *Wire) ServerCredentials() credentials.TransportCredentials { return rpc.EstablishedTLS() }
 
 // ListenerFor returns a listener for the accepted connections of one protocol.
 func (w *Wire) ListenerFor(proto string) net.Listener { return w.queues[proto] }
-
-// completedHandshake implements gRPC server credentials for connections whose TLS handshake is
-// already complete.
-type completedHandshake struct {
-	credentials.TransportCredentials
-}
-
-func (completedHandshake) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	tc, ok := conn.(*tls.Conn)
-	if !ok {
-		return nil, nil, fmt.Errorf("connection of type %T is not a TLS connection", conn)
-	}
-	if records, ok := tc.NetConn().(*rpc.RecordBatcher); ok {
-		conn = records.Over(tc)
-	}
-	return conn, credentials.TLSInfo{
-		State:          tc.ConnectionState(),
-		CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
-	}, nil
-}
-
-func (completedHandshake) Info() credentials.ProtocolInfo {
-	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
-}
-
-func (h completedHandshake) Clone() credentials.TransportCredentials { return h }
 
 // connQueue is a listener that returns the connections pushed to it.
 type connQueue struct {

@@ -108,7 +108,7 @@ func TestWireRefuses(t *testing.T) {
 		{"a revoked coordinator at gRPC", ProtoGRPC, s.creds["bob"]},
 		{"a foreign coordinator at raft", ProtoRaft, foreign.creds["bob"]},
 		{"an unknown protocol", "http/1.1", s.creds["ada"]},
-		{"no protocol", "", s.creds["ada"]},
+		{"an invalid protocol", "", s.creds["ada"]},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			conn, err := s.call(t, "ada", c.proto, c.cred)

@@ -77,6 +77,7 @@ const (
 	Limits          Suite = "limits"          // asserts time or memory limits; needs an idle machine
 	Scale           Suite = "scale"           // large files, models and fleets
 	Network         Suite = "network"         // tests slow or broken connections in real time
+	Proxies         Suite = "proxies"         // needs HAProxy and nginx
 	Idle            Suite = "idle"            // measures idle nodes for half an hour
 	Quality         Suite = "quality"         // trains for minutes to check a model's metrics
 	Datasets        Suite = "datasets"        // needs the public data sets in CHOIR_DATA
@@ -95,7 +96,8 @@ const (
 var (
 	ciSuites   = []Suite{Long, Programs, Python, Flower, MLflow, Upgrade}
 	fullSuites = []Suite{Soak, Guides, Limits, Scale, Network, Idle, Quality, Datasets, Disks,
-		Deploy, Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs, Language}
+		Deploy, Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs, Language,
+		Proxies}
 )
 
 // Suites returns all suites.

@@ -27,7 +27,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/rpc"
-	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/rpc/dialer"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -100,14 +100,17 @@ func (f *Federation) Push(
 type failoverConn struct{ f *Federation }
 
 func (a *failoverConn) dial(address string) (*grpc.ClientConn, error) {
-	return rpc.DialOnce(address, func(ctx context.Context, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
-		defer cancel()
-		if a.f.Dial != nil {
-			return a.f.Dial(ctx, address)
-		}
-		return tunnel.Dial(ctx, address)
-	}, a.f.TLS("h2"), rpc.ClientOptions()...)
+	return rpc.DialOnce(address, a.f.Transport, a.f.TLS("h2"), rpc.ClientOptions()...)
+}
+
+// Transport opens a connection without TLS to a coordinator.
+func (f *Federation) Transport(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+	defer cancel()
+	if f.Dial != nil {
+		return f.Dial(ctx, address)
+	}
+	return dialer.TCP(ctx, address)
 }
 
 // tryAll calls f with a connection to each address in turn, until a coordinator responds.

@@ -71,7 +71,7 @@ func TestUnavailableReasons(t *testing.T) {
 			"a majority of the coordinators must be running"},
 		"revoked": {[]string{silent, closing}, "a coordinator closed the connection: " + silent,
 			"the credential may be revoked"},
-		"a balancer ends TLS": {[]string{endingTLS(t)}, "127.0.0.1:", "must pass TLS through"},
+		"a balancer ends TLS": {[]string{endingTLS(t)}, "127.0.0.1:", "proxy configurations"},
 		"PROXY protocol": {[]string{withProxyHeader(t, busy)},
 			"the connection was closed during the TLS handshake", "without the PROXY protocol"},
 		"other federation": {[]string{busy, foreign}, busy + ": ask c2",

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/internal/rpc"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
@@ -44,8 +45,8 @@ func Explain(err error) error {
 // unavailableHint adds a hint to an error with code Unavailable.
 func unavailableHint(err, text error) error {
 	switch {
-	case errors.Is(err, seal.ErrIntercepted):
-		return usererr.WithHint(text, tlsPassthroughHint)
+	case dialer.IsBlocked(err):
+		return usererr.WithHint(text, "docs/how-to/proxies.md has working proxy configurations")
 	case errors.Is(err, seal.ErrForeign):
 		return usererr.WithHint(text,
 			"the addresses in context.yaml belong to another federation; use that federation's context")
@@ -60,16 +61,13 @@ func unavailableHint(err, text error) error {
 	case closedDuringHandshake(text):
 		return usererr.WithHint(fmt.Errorf("the connection was closed during the TLS handshake: %w",
 			text),
-			"check that the coordinators are running; "+tlsPassthroughHint)
+			"check that the coordinators are running; a load balancer must connect to them without "+
+				"the PROXY protocol")
 	}
 	return usererr.WithHint(fmt.Errorf("no coordinator responds: %w", text),
 		"check that a majority of the coordinators is running and that the addresses in context.yaml "+
 			"are correct; if you use choir up, start it first")
 }
-
-// tlsPassthroughHint is the hint for errors caused by a load balancer that alters the TLS stream.
-const tlsPassthroughHint = "a load balancer or proxy must pass TLS through unchanged: use TCP " +
-	"mode, without the PROXY protocol"
 
 // closedDuringHandshake reports whether a server accepted the connection and closed it without
 // presenting a certificate. It matches the error text because gRPC does not preserve the original

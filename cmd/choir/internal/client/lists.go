@@ -87,11 +87,7 @@ func (f *Federation) Status(ctx context.Context) (*choirv1.StatusReply, error) {
 	if err != nil {
 		return nil, Explain(err)
 	}
-	var addresses []string
-	for _, r := range s.Replicas {
-		addresses = append(addresses, r.Address)
-	}
-	if err := f.SaveAddresses(addresses); err != nil && !os.IsPermission(err) {
+	if err := f.SaveAddresses(addressesOf(s)); err != nil && !os.IsPermission(err) {
 		return nil, err
 	}
 	return s, nil
@@ -104,6 +100,28 @@ func (f *Federation) RefreshAddresses(ctx context.Context) {
 	if f.Role != seal.RoleOperator {
 		_, _ = f.Status(ctx)
 	}
+}
+
+// AddressesAt returns the coordinators' addresses as the coordinator at one address knows them. It
+// does not save them, so it may run concurrently with other calls.
+func (f *Federation) AddressesAt(ctx context.Context, address string) ([]string, error) {
+	conn, err := (&failoverConn{f}).dial(address)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+	defer cancel()
+	s, err := choirv1.NewOperatorsClient(conn).GetStatus(ctx,
+		&choirv1.StatusRequest{Unconfirmed: true})
+	return addressesOf(s), err
+}
+
+func addressesOf(s *choirv1.StatusReply) (addresses []string) {
+	for _, r := range s.GetReplicas() {
+		addresses = append(addresses, r.Address)
+	}
+	return addresses
 }
 
 // JoinRequest returns the join request of the named coordinator.

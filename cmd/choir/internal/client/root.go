@@ -69,6 +69,8 @@ var contextMutex sync.Mutex
 // TLS returns the TLS configuration for connecting to a coordinator. If the federation's root has
 // been rotated, the handshake saves the new root certificate in the context.
 func (f *Federation) TLS(proto string) *tls.Config {
+	contextMutex.Lock()
+	defer contextMutex.Unlock()
 	config := seal.ClientTLS(f.Credential, f.RootCertificate, clock.Now, proto, nil)
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
 		contextMutex.Lock()

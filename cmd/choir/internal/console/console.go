@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +23,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/platform/sockets"
 	"choir.example/internal/present/advice"
-	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/usererr"
 )
 
@@ -68,13 +67,9 @@ func New(f *client.Federation) *Proxy {
 			DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 				ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 				defer cancel()
-				raw, err := tunnel.Dial(ctx, address)
+				conn, err := dialer.TLS(ctx, f.Transport, address, config)
 				if err != nil {
 					return nil, err
-				}
-				conn := tls.Client(raw, config)
-				if err := conn.HandshakeContext(ctx); err != nil {
-					return nil, errors.Join(err, raw.Close())
 				}
 				return conn, nil
 			},
@@ -126,6 +121,11 @@ func (p *Proxy) cookieName() string {
 
 // Serve handles requests on l until ctx is done.
 func (p *Proxy) Serve(ctx context.Context, l net.Listener) error {
+	var following sync.WaitGroup
+	defer following.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	following.Go(func() { p.followCoordinators(ctx) })
 	server := &http.Server{
 		Handler: p, BaseContext: func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
@@ -213,7 +213,15 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "invalid page path", http.StatusBadRequest)
 		return
 	}
+	tried := len(p.known())
 	reply, err := p.fetch(r.Context(), page)
+	if err != nil {
+		// A coordinator may have joined since followCoordinators last asked.
+		p.learnFromContext()
+		if len(p.known()) > tried {
+			reply, err = p.fetch(r.Context(), page)
+		}
+	}
 	if err != nil {
 		// Make the browser reload the page after 3 seconds, because the coordinators may just be
 		// restarting.
@@ -242,12 +250,9 @@ type response struct {
 // It starts with the coordinator that most recently supplied such a response. If every response is
 // marked as possibly stale, it returns the first of them.
 func (p *Proxy) fetch(ctx context.Context, page string) (*response, error) {
-	p.mu.Lock()
-	addresses := slices.Clone(p.addresses)
-	p.mu.Unlock()
 	var failed []error
 	var fallback *response
-	for _, address := range addresses {
+	for _, address := range p.known() {
 		resp, err := p.fetchFrom(ctx, address, page)
 		switch {
 		case err != nil:
@@ -283,13 +288,4 @@ func (p *Proxy) fetchFrom(ctx context.Context, address, page string) (*response,
 		err = fmt.Errorf("the page is larger than %d bytes", maxPageBytes)
 	}
 	return &response{reply.StatusCode, reply.Header, body}, err
-}
-
-// prefer moves an address to the front of the list, so that it is tried first.
-func (p *Proxy) prefer(address string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if i := slices.Index(p.addresses, address); i > 0 {
-		p.addresses = slices.Insert(slices.Delete(p.addresses, i, i+1), 0, address)
-	}
 }

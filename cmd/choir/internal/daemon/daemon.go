@@ -19,7 +19,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/platform/sockets"
-	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/usererr"
 )
 
@@ -133,7 +133,7 @@ func StartError(err error) error {
 func DialViaProxy(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	return tunnel.Dial(ctx, address)
+	return dialer.TCP(ctx, address)
 }
 
 // DialTCP opens a direct TCP connection. Coordinators use it to connect to each other.

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/coordinatorfile"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
@@ -111,11 +110,8 @@ func (f Folder) runsElsewhere() string {
 	return config.Address
 }
 
-// These timeouts are short because the coordinator's address is on this machine.
-const (
-	dialTimeout      = time.Second
-	handshakeTimeout = 3 * time.Second
-)
+// connectTimeout is short because the coordinator's address is on this machine.
+const connectTimeout = 2 * time.Second
 
 // coordinatorListensAt reports whether a coordinator with this federation's root certificate is
 // listening at address.
@@ -125,13 +121,13 @@ func (f Folder) coordinatorListensAt(address string) bool {
 	if root == nil {
 		return false
 	}
-	conn, err := net.DialTimeout("tcp", address, dialTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+	defer cancel()
+	config := seal.PinnedTLS(seal.Fingerprint(root.Bytes), clock.Now, "h2", nil)
+	conn, err := dialer.TLS(ctx, dialer.Direct, address, config)
 	if err != nil {
 		return false
 	}
-	defer conn.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
-	defer cancel()
-	config := seal.PinnedTLS(seal.Fingerprint(root.Bytes), clock.Now, "h2", nil)
-	return tls.Client(conn, config).HandshakeContext(ctx) == nil
+	_ = conn.Close()
+	return true
 }

@@ -9,7 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/rpc/dialer"
 	"choir.example/internal/sealedfile"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -49,7 +49,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	}
 	log = log.With("node", file.Name)
 	// If the proxy is unusable, log the error and continue. The node can still serve predictions.
-	if err := tunnel.Check(); err != nil {
+	if err := dialer.CheckProxy(); err != nil {
 		log.Error("the proxy cannot be used", "error", err)
 	}
 	cfg := file.Config()

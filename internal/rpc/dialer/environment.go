@@ -1,4 +1,4 @@
-package tunnel
+package dialer
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 var errMalformed = errors.New("HTTPS_PROXY is not of the form http://USER:PASSWORD@HOST:PORT; " +
 	`percent-encode user and password: %25 for %, %23 for #, %2F for /, %3F for ?, %5C for \`)
 
-// Check returns an error if HTTPS_PROXY specifies a proxy that Dial cannot use.
-func Check() error {
+// CheckProxy returns an error if HTTPS_PROXY specifies a proxy that TCP cannot use.
+func CheckProxy() error {
 	_, err := parseProxy(httpproxy.FromEnvironment().HTTPSProxy)
 	return err
 }

@@ -1,4 +1,4 @@
-package tunnel
+package dialer
 
 import (
 	"context"
@@ -126,7 +126,7 @@ func TestDial(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
-			conn, err := Dial(ctx, c.to)
+			conn, err := TCP(ctx, c.to)
 			// On a busy machine, the short deadline may pass before the proxy is contacted.
 			if asked := p.asked.Load(); asked != c.asked && (c.to != slow || tier.Limits.Enabled()) {
 				t.Errorf("the proxy was asked %d times", asked)

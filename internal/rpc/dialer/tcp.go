@@ -1,12 +1,4 @@
-// Package tunnel connects to a coordinator through an HTTP proxy, for networks that block other
-// outgoing connections, as many corporate networks do. Nodes and CLI commands use TLS 1.3 inside
-// the tunnel, so the proxy sees only the destination and the amount of data.
-//
-// The proxy is configured with the usual environment variable:
-// HTTPS_PROXY=http://user:password@proxy.example:3128. NO_PROXY lists hosts and networks to reach
-// directly, and loopback addresses are always reached directly. The proxy must allow CONNECT to the
-// coordinator's port and must not decrypt TLS. Only HTTP proxies are supported.
-package tunnel
+package dialer
 
 import (
 	"bufio"
@@ -21,15 +13,15 @@ import (
 	"time"
 )
 
-// Dial opens a TCP connection to an address. If the environment specifies a proxy for that address,
-// Dial connects through the proxy and lets the proxy resolve the host name.
-func Dial(ctx context.Context, address string) (net.Conn, error) {
+// TCP opens a TCP connection to an address. If the environment specifies a proxy for that address,
+// TCP connects through the proxy and lets the proxy resolve the host name.
+func TCP(ctx context.Context, address string) (net.Conn, error) {
 	proxy, err := proxyFor(address)
 	if err != nil {
 		return nil, fmt.Errorf("find the proxy for %s: %w", address, err)
 	}
 	if proxy == nil {
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return Direct(ctx, address)
 	}
 	conn, err := dialProxy(ctx, proxy)
 	if err != nil {
@@ -40,6 +32,11 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 			address, proxy.Host, err), conn.Close())
 	}
 	return conn, nil
+}
+
+// Direct opens a TCP connection to an address, and ignores the environment's proxy.
+func Direct(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // dialProxy connects to the proxy itself.
@@ -55,7 +52,7 @@ func dialProxy(ctx context.Context, proxy *url.URL) (net.Conn, error) {
 	if proxy.Scheme == "https" {
 		return new(tls.Dialer).DialContext(ctx, "tcp", address)
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	return Direct(ctx, address)
 }
 
 // connect sends a CONNECT request for an address to the proxy. After it succeeds, conn is a tunnel
