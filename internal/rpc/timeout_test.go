@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 )
@@ -51,7 +51,9 @@ func TestPatience(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				wire, server := bufconn.Listen(1<<16), grpc.NewServer()
+				serverTLS, clientTLS := coordinatorTLS(t)
+				wire := bufconn.Listen(1 << 16)
+				server := grpc.NewServer(grpc.Creds(credentials.NewTLS(serverTLS)))
 				choirv1.RegisterEnrolmentServer(server, silent{says: c.says})
 				go func() { _ = server.Serve(wire) }()
 				defer server.Stop()
@@ -60,7 +62,7 @@ func TestPatience(t *testing.T) {
 						return nil, c.dial
 					}
 					return wire.Dial()
-				}, nil, append(ClientOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+				}, clientTLS, append(ClientOptions(),
 					grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))...)
 				if err != nil {
 					t.Fatal(err)

@@ -46,7 +46,7 @@ func Explain(err error) error {
 func unavailableHint(err, text error) error {
 	switch {
 	case dialer.IsBlocked(err):
-		return usererr.WithHint(text, "docs/how-to/proxies.md has working proxy configurations")
+		return usererr.WithHint(text, "see docs/how-to/proxies.md for working proxy configurations")
 	case errors.Is(err, seal.ErrForeign):
 		return usererr.WithHint(text,
 			"the addresses in context.yaml belong to another federation; use that federation's context")
