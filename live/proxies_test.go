@@ -90,7 +90,8 @@ func (s *site) openConsole(flags ...string) (load func() error) {
 			return err
 		}
 		defer reply.Body.Close()
-		if body, _ := io.ReadAll(reply.Body); reply.StatusCode != http.StatusOK {
+		body, _ := io.ReadAll(reply.Body)
+		if reply.StatusCode != http.StatusOK {
 			return fmt.Errorf("%s: %s", reply.Status, body)
 		}
 		return nil

@@ -30,6 +30,9 @@ type Transport = func(ctx context.Context, address string) (net.Conn, error)
 var ErrUntrustedProxy = errors.New("a proxy or another service answers with an untrusted " +
 	"certificate")
 
+// errNoProxy means that the alert that suggested a proxy came from a coordinator.
+var errNoProxy = errors.New("the server is a coordinator")
+
 // IsBlocked reports whether an error of TLS lasts until someone configures the proxy or trusts it.
 func IsBlocked(err error) bool {
 	return errors.Is(err, ErrUntrustedProxy) || errors.Is(err, wsconn.ErrRefused)
@@ -56,11 +59,14 @@ func (r route) connect(ctx context.Context, config *tls.Config) (*tls.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	conn, err := r.handshake(ctx, raw, config)
-	if !metProxy(err) {
-		return conn, err
+	conn, directErr := r.handshake(ctx, raw, config)
+	if !metProxy(directErr) {
+		return conn, directErr
 	}
 	tunnel, err := r.openWebSocket(ctx)
+	if errors.Is(err, errNoProxy) {
+		return nil, directErr
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,17 +109,26 @@ func (r route) openWebSocket(ctx context.Context) (net.Conn, error) {
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}})
 	if err := outer.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
-		if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-			return nil, fmt.Errorf("%w (%w); check the address, or add the proxy's certificate "+
-				"authority to the system's certificates or SSL_CERT_FILE", ErrUntrustedProxy, rejected.Err)
-		}
-		return nil, fmt.Errorf("connect to the proxy that ends TLS: %w", err)
+		return nil, explainOuter(err)
 	}
 	tunnel, err := wsconn.Open(ctx, outer, r.address)
 	if err != nil {
 		_ = raw.Close()
 	}
 	return tunnel, err
+}
+
+// explainOuter names the cause of a failed handshake with a proxy.
+func explainOuter(err error) error {
+	rejected, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok {
+		return fmt.Errorf("connect to the proxy that ends TLS: %w", err)
+	}
+	if !seal.Intercepted(tls.ConnectionState{PeerCertificates: rejected.UnverifiedCertificates}) {
+		return errNoProxy
+	}
+	return fmt.Errorf("%w (%w); check the address, or add the proxy's certificate authority to "+
+		"the system's certificates or SSL_CERT_FILE", ErrUntrustedProxy, rejected.Err)
 }
 
 func (r route) host() string {

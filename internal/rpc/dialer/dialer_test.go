@@ -48,7 +48,7 @@ func startEcho(t *testing.T, behindProxy bool) *echoServer {
 		t.Fatal(err)
 	}
 	config := seal.ServerTLS(&seal.Credential{Chain: chain, Key: key},
-		seal.LineageFrom(root.Certificate()), time.Now, []string{echoProto}, nil)
+		seal.LineageFrom(root.Certificate()), time.Now, []string{echoProto, "http/1.1"}, nil)
 	s := &echoServer{address: l.Addr().String(), names: make(chan string, 10),
 		client: seal.ClientTLS(nil, root.Certificate(), time.Now, echoProto, nil)}
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -136,6 +136,15 @@ func TestHostNameIsSent(t *testing.T) {
 	s := startEcho(t, false)
 	s.checkEcho(t, routeTo("c1.example:443", s.address), "c1.example")
 	s.checkEcho(t, routeTo("[::1]:443", s.address), "")
+}
+
+func TestCoordinatorIsNotMistakenForAProxy(t *testing.T) {
+	s := startEcho(t, false)
+	s.client.NextProtos = []string{"unknown"}
+	_, err := TLS(t.Context(), Direct, s.address, s.client)
+	if err == nil || IsBlocked(err) || !strings.Contains(err.Error(), "no application protocol") {
+		t.Errorf("got %v, want the coordinator's alert", err)
+	}
 }
 
 func TestThroughAProxyThatEndsTLS(t *testing.T) {

@@ -35,7 +35,10 @@ func Open(ctx context.Context, outer net.Conn, address string) (net.Conn, error)
 		return newStream(outer, socket), nil
 	}
 	if reply == nil {
-		return nil, fmt.Errorf("the proxy did not answer the WebSocket request: %w", outerError(err))
+		if failed, ok := errors.AsType[*url.Error](err); ok {
+			err = failed.Err // The URL's scheme would suggest that TLS is missing.
+		}
+		return nil, fmt.Errorf("the proxy did not answer the WebSocket request: %w", err)
 	}
 	// The proxy chooses the text of its status line, so show only the code.
 	status := strings.TrimSpace(fmt.Sprint(reply.StatusCode, " ", http.StatusText(reply.StatusCode)))
