@@ -196,10 +196,10 @@ func hostOfAddress(address string) (host string, err error) {
 }
 
 // Deps holds a coordinator's dependencies. The caller keeps ownership of all of them except
-// Listener, which Run closes.
+// Listener, which Run and Join close.
 type Deps struct {
 	Log *slog.Logger // must not be nil
-	// Listener accepts connections. If it is nil, Run listens on the configured address.
+	// Listener accepts connections. If it is nil, Run and Join listen on the configured address.
 	Listener net.Listener
 	// Dial opens a TCP connection, to which the coordinator adds TLS. If it is nil, a net.Dialer is
 	// used.

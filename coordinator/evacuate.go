@@ -22,6 +22,31 @@ const (
 	quorumRetry   = 200 * time.Millisecond
 )
 
+// prepareRemoval ensures that the federation keeps its data and its majority without a coordinator,
+// and that nodes will accept the next roster. It returns that coordinator's consent, if it gave it.
+func (c operatorsService) prepareRemoval(
+	ctx context.Context, s *state.State, leaving string,
+) (resignation []byte, err error) {
+	v, _ := s.Coordinator(leaving)
+	started := c.startedCoordinators(s)
+	if len(started) < s.Majority() && !c.hasStarted(s, v) {
+		// Nobody can have accepted the current roster; see unstarted.go.
+		if err := c.evacuate(ctx, s, started); err != nil {
+			return nil, err
+		}
+		return nil, c.checkUnstartedRemoval(ctx, s, leaving)
+	}
+	if err := c.checkRemainingQuorum(ctx, s, leaving); err != nil {
+		return nil, err
+	}
+	remaining := slices.DeleteFunc(slices.Clone(s.Coordinators),
+		func(v state.Coordinator) bool { return v.Name == leaving })
+	if err := c.evacuate(ctx, s, remaining); err != nil {
+		return nil, err
+	}
+	return c.resignation(ctx, s, leaving)
+}
+
 // checkRemainingQuorum is called before a coordinator is removed. It checks that a majority of the
 // remaining coordinators is reachable. Otherwise the cluster could commit nothing after the
 // removal, not even a command to undo it. The check retries for up to quorumTimeout, because a
@@ -64,14 +89,14 @@ func (c operatorsService) responsiveVoters(
 // evacuate is called before a coordinator is removed. It copies every required blob to the
 // remaining coordinators, so that no data is lost. If a blob cannot be stored on a majority of
 // them, evacuate returns an error, which prevents the removal.
-func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving string) error {
-	stay := slices.DeleteFunc(c.blobPeers(), func(p blobs.Peer) bool { return p.Name == leaving })
-	all := len(stay)
-	if leaving != c.cfg.Name {
-		// This coordinator also remains in the cluster, but the `stay` list omits it. Add it to the
-		// count.
-		all++
+func (c operatorsService) evacuate(
+	ctx context.Context, s *state.State, remaining []state.Coordinator,
+) error {
+	remains := func(name string) bool {
+		return slices.ContainsFunc(remaining, func(v state.Coordinator) bool { return v.Name == name })
 	}
+	stay := slices.DeleteFunc(c.blobPeers(), func(p blobs.Peer) bool { return !remains(p.Name) })
+	all := len(remaining)
 	if all == 0 {
 		return errors.New("the last coordinator cannot be removed")
 	}
@@ -80,11 +105,11 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 		if own := (*blobs.LocalDiskError)(nil); err != nil &&
 			// If this coordinator is the one being removed, it does not need its own copy of the
 			// blob, so a failure to write to its disk is ignored.
-			(leaving != c.cfg.Name || !errors.As(err, &own)) {
+			(remains(c.cfg.Name) || !errors.As(err, &own)) {
 			return fmt.Errorf("fetch required blob %v: %w", id, err)
 		}
 		holders := 0
-		if leaving != c.cfg.Name {
+		if remains(c.cfg.Name) {
 			holders++
 		}
 		var reasons []error

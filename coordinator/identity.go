@@ -36,7 +36,6 @@ const (
 	// removedFile marks the directory of a coordinator that was removed from the cluster. It
 	// replaces the identity file.
 	removedFile = "removed"
-	joinRetry   = 2 * time.Second
 )
 
 // identity holds a coordinator's name, keys and certificates. It is stored in one file with mode

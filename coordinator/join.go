@@ -2,14 +2,17 @@ package coordinator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/internal/platform/pause"
@@ -23,11 +26,22 @@ import (
 	"google.golang.org/grpc/status"
 )
 
+// The intervals at which an applicant repeats its join request.
+const (
+	joinRetry             = 2 * time.Second
+	joinRetryAfterContact = 100 * time.Millisecond
+)
+
 // Join requests admission to an existing federation with a token for the coordinator role, and
-// waits until an operator approves. It stores the generated keys, so the call can be repeated after
-// an interruption. It returns immediately if the directory already belongs to a coordinator. cfg
-// must set Name, Dir and Address; deps must set Log, Dial, Now and Rand.
+// waits until an operator approves. Meanwhile it listens, so that the coordinators can check its
+// address. It stores the generated keys, so the call can be repeated after an interruption, also
+// with a corrected address. It returns immediately if the directory already belongs to a
+// coordinator. cfg must set Name, Dir and Address; deps must set Log, Dial, Now and Rand. Join
+// closes deps.Listener.
 func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
+	if deps.Listener != nil {
+		defer deps.Listener.Close()
+	}
 	if err := cfg.checkSelf(); err != nil {
 		return err
 	}
@@ -46,6 +60,12 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	keys, err := openJoinKeys(filepath.Join(cfg.Dir, joiningFile), box, deps)
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
+	}
+	if deps.Listener == nil {
+		if deps.Listener, err = net.Listen("tcp", cmp.Or(cfg.Listen, cfg.Address)); err != nil {
+			return fmt.Errorf("join: %w", err)
+		}
+		defer deps.Listener.Close()
 	}
 	reply, err := awaitApproval(ctx, cfg, deps, token, keys)
 	if err != nil {
@@ -74,10 +94,15 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 }
 
 // awaitApproval sends the join request to the token's addresses in turn until the request is
-// approved or rejected.
+// approved or rejected. It answers the coordinators' probes on deps.Listener.
 func awaitApproval(
 	ctx context.Context, cfg Config, deps Deps, token *seal.Token, keys *joinKeys,
 ) (*choirv1.JoinReply, error) {
+	applicant, err := cluster.ListenAsApplicant(deps.Listener, keys.key())
+	if err != nil {
+		return nil, fmt.Errorf("join: %w", err)
+	}
+	defer applicant.Close()
 	req := &choirv1.JoinRequest{
 		TokenId: token.ID, TokenSecret: token.Secret, Name: cfg.Name, Address: cfg.Address,
 		PublicKey: keys.public(), IssuerKey: keys.issuer(), Protocol: protocol.Current,
@@ -102,7 +127,13 @@ func awaitApproval(
 			lastReported = err.Error()
 			deps.Log.Warn("cannot send the join request; retrying", "address", address, "error", err)
 		}
-		pause.For(ctx, joinRetry)
+		select {
+		case <-applicant.Contacted:
+			// Coordinators connect just before and after an approval, so ask again soon.
+			pause.For(ctx, joinRetryAfterContact)
+		case <-time.After(joinRetry):
+		case <-ctx.Done():
+		}
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("join: the request has not been approved yet; run the same command to "+
 				"try again: %w", ctx.Err())

@@ -76,6 +76,16 @@ func (f *testFederation) joinToken() *seal.Token {
 	return token
 }
 
+// apply calls Join with a listener on the applicant's address.
+func (f *testFederation) apply(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
+	listener, err := f.place.Listen(cfg.Address)
+	if err != nil {
+		return err
+	}
+	deps.Listener = listener
+	return Join(ctx, cfg, deps, token)
+}
+
 // approve signs a request with the root key, as `choir cluster approve` does.
 func (f *testFederation) approve(name string) {
 	f.t.Helper()
@@ -85,6 +95,13 @@ func (f *testFederation) approve(name string) {
 }
 
 func (f *testFederation) approval(name string) error {
+	f.t.Helper()
+	_, err := f.operators().ApproveCoordinator(f.ctx(), f.signApproval(name))
+	return err
+}
+
+// signApproval waits for a join request, and certifies its keys.
+func (f *testFederation) signApproval(name string) *choirv1.ApproveCoordinatorRequest {
 	f.t.Helper()
 	var ask *choirv1.JoinStatus
 	f.eventually(name+" asks to join", func() bool {
@@ -109,9 +126,7 @@ func (f *testFederation) approval(name string) error {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	_, err = f.operators().ApproveCoordinator(f.ctx(),
-		&choirv1.ApproveCoordinatorRequest{Name: name, Chain: chain, Issuer: issuer})
-	return err
+	return &choirv1.ApproveCoordinatorRequest{Name: name, Chain: chain, Issuer: issuer}
 }
 
 // join adds a coordinator and waits until it is a voter and has an epoch key.
@@ -119,7 +134,7 @@ func (f *testFederation) join(name string) (Config, Deps) {
 	f.t.Helper()
 	cfg, deps := f.configure(name)
 	token, joined := f.joinToken(), make(chan error, 1)
-	go func() { joined <- Join(f.t.Context(), cfg, deps, token) }()
+	go func() { joined <- f.apply(f.t.Context(), cfg, deps, token) }()
 	f.approve(name)
 	if err := <-joined; err != nil {
 		f.t.Fatal(err)
@@ -298,7 +313,8 @@ func TestRemovalIsRefusedWhileABlobWouldBeLost(t *testing.T) {
 		defer func() { <-other.done }()
 		c := f.member("c1")
 		service := operatorsService{Coordinator: c.Coordinator}
-		if err := service.evacuate(f.ctx(), c.replica.State(), "c1"); err == nil ||
+		s := c.replica.State()
+		if err := service.evacuate(f.ctx(), s, s.Coordinators[1:]); err == nil ||
 			!strings.Contains(err.Error(), "which is not a majority") {
 			t.Errorf("the only holder goes: %v", err)
 		}
@@ -311,7 +327,7 @@ func TestJoinRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)
 		cfg, deps := f.configure("c2")
-		if err := Join(t.Context(), cfg, deps, f.token(time.Hour)); err == nil ||
+		if err := f.apply(t.Context(), cfg, deps, f.token(time.Hour)); err == nil ||
 			!strings.Contains(err.Error(), "--role coordinator") {
 			t.Errorf("a node's token: %v", err)
 		}
@@ -320,14 +336,14 @@ func TestJoinRefuses(t *testing.T) {
 			&choirv1.RevokeTokenRequest{Id: token.ID}); err != nil {
 			t.Fatal(err)
 		}
-		if err := Join(t.Context(), cfg, deps, token); err == nil ||
+		if err := f.apply(t.Context(), cfg, deps, token); err == nil ||
 			!strings.Contains(err.Error(), "revoked") {
 			t.Errorf("a revoked token: %v", err)
 		}
 		token = f.joinToken()
 		short, cancel := context.WithCancel(t.Context())
 		joined := make(chan error, 1)
-		go func() { joined <- Join(short, cfg, deps, token) }()
+		go func() { joined <- f.apply(short, cfg, deps, token) }()
 		f.wait("c1", "asked", func(s *state.State) bool { return s.Joins["c2"].Token == token.ID })
 		cancel()
 		if err := <-joined; err == nil ||
@@ -336,12 +352,12 @@ func TestJoinRefuses(t *testing.T) {
 		}
 		thief, _ := f.configure("c2")
 		thief.Dir = filepath.Join(t.TempDir(), "c2")
-		if err := Join(t.Context(), thief, deps, token); err == nil ||
+		if err := f.apply(t.Context(), thief, deps, token); err == nil ||
 			!strings.Contains(err.Error(), "another key") {
 			t.Errorf("a used token with another key: %v", err)
 		}
 		// resumes with the keys that it already created
-		go func() { joined <- Join(t.Context(), cfg, deps, token) }()
+		go func() { joined <- f.apply(t.Context(), cfg, deps, token) }()
 		f.approve("c2")
 		if err := <-joined; err != nil {
 			t.Error(err)
@@ -363,7 +379,7 @@ func TestRevokeUsedToken(t *testing.T) {
 		asks := func(token *seal.Token) (end func() error) {
 			ctx, cancel := context.WithCancel(t.Context())
 			joined := make(chan error, 1)
-			go func() { joined <- Join(ctx, cfg, deps, token) }()
+			go func() { joined <- f.apply(ctx, cfg, deps, token) }()
 			f.wait("c1", "asked", func(s *state.State) bool { return s.Joins["c2"].Token == token.ID })
 			return func() error { defer cancel(); return <-joined }
 		}

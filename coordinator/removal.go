@@ -149,11 +149,19 @@ func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 }
 
 // peerAddresses returns the addresses of the other coordinators. It reads them from the Raft
-// configuration, because that may be more up to date than the applied state.
+// configuration, because that may be more up to date than the applied state. A coordinator that has
+// never received the log uses the addresses from its approval.
 func (c *Coordinator) peerAddresses() (addresses []string) {
 	servers, err := c.replica.Servers()
 	if err != nil {
 		return nil
+	}
+	if len(servers) == 0 {
+		for _, v := range c.cfg.Voters {
+			if v.Name != c.cfg.Name {
+				addresses = append(addresses, v.Address)
+			}
+		}
 	}
 	for _, srv := range servers {
 		if string(srv.ID) != c.cfg.Name {

@@ -149,7 +149,7 @@ func TestRootIsRotated(t *testing.T) {
 		newest := f.root
 		cfg, deps := f.configure("c4")
 		token, joined := f.joinToken(), make(chan error, 1)
-		go func() { joined <- Join(t.Context(), cfg, deps, token) }()
+		go func() { joined <- f.apply(t.Context(), cfg, deps, token) }()
 		f.root = first
 		if err := f.approval("c4"); err == nil ||
 			!strings.Contains(err.Error(), "does not belong to this federation") {

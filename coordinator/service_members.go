@@ -245,7 +245,7 @@ func (c operatorsService) ListJoins(
 
 // ApproveCoordinator approves a join request and adds the new coordinator to the Raft cluster.
 // Being an operator is not enough for this: the request must contain the new coordinator's
-// certificates, signed by the root key.
+// certificates, signed by the root key. The applicant must be reachable at its address.
 func (c operatorsService) ApproveCoordinator(
 	ctx context.Context, req *choirv1.ApproveCoordinatorRequest,
 ) (*choirv1.ApproveCoordinatorReply, error) {
@@ -254,6 +254,10 @@ func (c operatorsService) ApproveCoordinator(
 	if _, member := s.Coordinator(req.Name); !asks && !member {
 		return nil, status.Errorf(codes.NotFound, "approve: there is no join request from coordinator %q",
 			req.Name)
+	}
+	if err := c.checkApplicant(ctx, req.Name); err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "approve coordinator %s: %v",
+			req.Name, err)
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{
 		ApproveCoordinator: &choirv1.ApproveCoordinator{
@@ -282,19 +286,12 @@ func (c operatorsService) RemoveCoordinator(
 	if err := s.CheckRemoval(req.Name); err != nil {
 		return nil, rpcError("remove coordinator "+req.Name, err)
 	}
-	if err := c.checkRemainingQuorum(ctx, s, req.Name); err != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "remove coordinator %s: %v", req.Name, err)
-	}
-	if err := c.evacuate(ctx, s, req.Name); err != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "remove coordinator %s: %v", req.Name, err)
-	}
 	chain := func(s *state.State) []byte {
 		v, _ := s.Coordinator(req.Name)
-		return bytes.Join(v.Chain,
-			nil)
+		return bytes.Join(v.Chain, nil)
 	}
 	was := chain(s)
-	resignation, err := c.resignation(ctx, s, req.Name)
+	resignation, err := c.prepareRemoval(ctx, s, req.Name)
 	if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "remove coordinator %s: %v", req.Name, err)
 	}

@@ -37,6 +37,12 @@ func (c peersService) Propose(
 		if err := c.replica.State().MayPropose(cmd); err != nil {
 			return nil, status.Errorf(codes.Unavailable, "propose: %v", err)
 		}
+		// The leader sends the log, so it must reach an applicant too.
+		if approval := cmd.GetApproveCoordinator(); approval != nil {
+			if err := c.checkApplicant(ctx, approval.Name); err != nil {
+				return &choirv1.ProposeReply{Refused: err.Error()}, nil
+			}
+		}
 	}
 	index, err := c.replica.Propose(ctx, req.Command)
 	reply := &choirv1.ProposeReply{Index: index}

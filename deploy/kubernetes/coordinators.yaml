@@ -64,7 +64,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch # Always would make the keys group-readable, which choir rejects
+        fsGroupChangePolicy: OnRootMismatch # Always would make the keys group-readable at every start
         seccompProfile:
           type: RuntimeDefault
       affinity:

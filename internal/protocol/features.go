@@ -230,6 +230,9 @@ const (
 
 // Features of version 7.
 const (
+	// JoinAddresses lets a machine correct the address in its pending request to become a
+	// coordinator.
+	JoinAddresses Feature = V7
 	// JobKeys stores with each job the keys that its file set, so that an update can tell a removed
 	// key from one that was never set.
 	JobKeys Feature = V7

@@ -25,7 +25,7 @@ type NodeRevoked struct{ Node string }
 type PersonRevoked struct{ Fingerprint [32]byte }
 
 // JoinRequested records a machine's request to become a coordinator, with the public keys that the
-// root should certify.
+// root should certify. A later request with the same token and keys corrects the address.
 type JoinRequested struct {
 	Token, Name, Address string
 	Key, IssuerKey       []byte
@@ -120,8 +120,17 @@ func (h *history) revokePerson(r *PersonRevoked) error {
 	return nil
 }
 
+// corrects reports whether r changes only the address of a pending request, which may be nil.
+func (r *JoinRequested) corrects(pending *JoinRequested) bool {
+	return pending != nil && r.Address != pending.Address && r.Token == pending.Token &&
+		bytes.Equal(r.Key, pending.Key) && bytes.Equal(r.IssuerKey, pending.IssuerKey)
+}
+
 func (h *history) requestJoin(r *JoinRequested) error {
 	switch {
+	case r.corrects(h.joins[r.Name]):
+		h.joins[r.Name] = r
+		return nil
 	case h.keys[r.Name] != nil || h.joins[r.Name] != nil:
 		return fmt.Errorf("%s requested to join, but is already a coordinator or has a pending request",
 			r.Name)

@@ -162,6 +162,12 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 			again := copyOf(join(s, 2))
 			s.insertAfter(join(s, 2), again)
 		}, "e requested to join, but is already a coordinator or has a pending request"},
+		{"corrects its address with another key", func(s *tale) {
+			again := copyOf(join(s, 2))
+			again.Address = "e:9"
+			again.Key = join(s, 0).Key
+			s.insertAfter(join(s, 2), again)
+		}, "e requested to join, but is already a coordinator or has a pending request"},
 		{"one key for two", func(s *tale) { j := join(s, 0); j.IssuerKey = j.Key },
 			"coordinator d requested to join without a separate, valid key for its issuing certificate"},
 		{"half an issuer key", func(s *tale) { j := join(s, 0); j.IssuerKey = j.IssuerKey[:16] },

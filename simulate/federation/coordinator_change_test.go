@@ -124,6 +124,9 @@ func (c *centre) certify(by *seal.Root, name string, k audit.Keys) *choirv1.Cert
 func (c *centre) replace(old, name, at string) {
 	ctx, token := c.t.Context(), c.token("coordinator")
 	c.start(name, at, func(cfg coordinator.Config, deps coordinator.Deps) error {
+		var err error
+		deps.Listener, err = c.network.Relisten(name, at)
+		c.must(err)
 		joined := make(chan error, 1)
 		go func() { joined <- coordinator.Join(ctx, cfg, deps, token) }()
 		time.Sleep(time.Second)

@@ -362,28 +362,54 @@ func decodeLog(b []byte, i uint64, l *raft.Log) error {
 
 // DeleteRange deletes the entries from lo to hi inclusive, in several short transactions.
 func (s *LogStore) DeleteRange(lo, hi uint64) error {
-	for more := true; more; {
-		more = false
-		err := s.update(func(tx *bbolt.Tx) error {
-			c := tx.Bucket(LogBucket).Cursor()
-			n := 0
-			first := IndexKey(lo)
-			for k, _ := c.Seek(first); k != nil && binary.BigEndian.Uint64(k) <= hi; k, _ = c.Seek(first) {
-				if n++; n > deleteBatchSize {
-					more = true
-					return nil
-				}
-				if err := c.Delete(); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+	for {
+		more, err := s.deleteBatch(lo, hi)
 		if err != nil {
 			return fmt.Errorf("delete raft entries %d to %d: %w", lo, hi, err)
 		}
+		if !more {
+			return nil
+		}
 	}
-	return nil
+}
+
+// deleteBatch deletes up to deleteBatchSize of the entries from lo to hi in one transaction, and
+// reports whether more remain.
+//
+// A crash between two batches must leave no gap. Raft deletes either a prefix that a snapshot
+// covers, or a suffix that conflicts with the leader's log. A prefix is therefore deleted from its
+// start, and a suffix from its end. The whole log counts as a suffix, because no snapshot may cover
+// it.
+func (s *LogStore) deleteBatch(lo, hi uint64) (more bool, err error) {
+	err = s.update(func(tx *bbolt.Tx) error {
+		bucket := tx.Bucket(LogBucket)
+		cursor := bucket.Cursor()
+		key, _ := cursor.Last()
+		advance := cursor.Prev
+		if key != nil && binary.BigEndian.Uint64(key) > hi {
+			key, _ = cursor.Seek(IndexKey(lo))
+			advance = cursor.Next
+		}
+		var batch []uint64
+		for ; key != nil; key, _ = advance() {
+			index := binary.BigEndian.Uint64(key)
+			if index < lo || index > hi {
+				break
+			}
+			if len(batch) == deleteBatchSize {
+				more = true
+				break
+			}
+			batch = append(batch, index)
+		}
+		for _, index := range batch {
+			if err := bucket.Delete(IndexKey(index)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return more, err
 }
 
 // Set writes a Raft metadata value, such as the current term or vote. If writing the term fails,

@@ -146,6 +146,47 @@ func TestRaftStoreDeletes(t *testing.T) {
 	}
 }
 
+// After a crash between any two transactions of a truncation, the log reopens without a gap, and
+// has every entry outside the range.
+func TestTruncationSurvivesACrash(t *testing.T) {
+	const last = 2500
+	for _, c := range []struct {
+		name             string
+		snapshot, lo, hi uint64
+		want             [][2]uint64 // first and last index after each transaction
+	}{
+		{"prefix", 2400, 1, 2400, [][2]uint64{{1001, last}, {2001, last}, {2401, last}}},
+		{"suffix", 0, 101, last, [][2]uint64{{1, 1500}, {1, 500}, {1, 100}}},
+		{"whole log", 0, 1, last, [][2]uint64{{1, 1500}, {1, 500}, {0, 0}}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "raft.db")
+			box := fixture.NewBox(t)
+			s := openStore(t, path, box)
+			if err := s.StoreLogs(entries(1, last)); err != nil {
+				t.Fatal(err)
+			}
+			for i, want := range c.want {
+				more, err := s.deleteBatch(c.lo, c.hi)
+				if err != nil || more != (i < len(c.want)-1) {
+					t.Fatalf("transaction %d: more is %v, %v", i+1, more, err)
+				}
+				s.Kill()
+				if err := s.Close(); err != nil {
+					t.Fatal(err)
+				}
+				s = openStore(t, path, box)
+				if err := s.checkComplete(c.snapshot); err != nil {
+					t.Fatalf("after transaction %d: %v", i+1, err)
+				}
+				if got := edges(t, s); got != want {
+					t.Fatalf("after transaction %d, the log spans %v; want %v", i+1, got, want)
+				}
+			}
+		})
+	}
+}
+
 // transactions returns the id of the last write transaction.
 func transactions(t *testing.T, s *LogStore) (n int) {
 	t.Helper()

@@ -19,8 +19,8 @@ type Voter struct {
 }
 
 const (
-	// A new coordinator joins Raft without a vote. It becomes a voter once it is at most
-	// maxPromotionLag log entries behind the leader.
+	// A new coordinator joins Raft without a vote. It becomes a voter once it has applied its own
+	// approval, and is at most maxPromotionLag log entries behind the leader.
 	maxPromotionLag = 64
 	votersTimeout   = 5 * time.Second
 )
@@ -68,7 +68,8 @@ func (r *Replica) ReconcileVoters(
 			}
 		case servers[i].Suffrage != raft.Voter:
 			pending = true
-			if has, ok := applied(v); !ok || has+maxPromotionLag < s.Index {
+			has, ok := applied(v)
+			if !ok || has < s.RosterVersion() || has+maxPromotionLag < s.Index {
 				continue
 			}
 			if err := r.Raft.AddVoter(raft.ServerID(v.Name), raft.ServerAddress(v.Address), 0,

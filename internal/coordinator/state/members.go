@@ -10,13 +10,14 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // requestJoin stores a machine's request to become a coordinator. The same machine may repeat the
-// request.
+// request, and correct its address until it is approved.
 func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 	if err := cmp.Or(
 		CheckName("coordinator", c.Name), checkText("address", c.Address, maxText), checkTime(c.TimeMs),
@@ -33,7 +34,9 @@ func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 	if err != nil {
 		return err
 	}
-	if !fresh {
+	if t.correctsAddress(c) {
+		t.Joins = without(t.Joins, c.Name)
+	} else if !fresh {
 		return t.repeatJoin(c)
 	}
 	if err := t.checkUnused(c.Name, c.Address); err != nil {
@@ -46,6 +49,14 @@ func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 		TimeMS: c.TimeMs,
 	})
 	return nil
+}
+
+// correctsAddress reports whether a join request differs from a pending one only in its address.
+// The caller must have checked the token, which binds the name and the key.
+func (t *transition) correctsAddress(c *choirv1.RequestJoin) bool {
+	j, ok := t.Joins[c.Name]
+	return protocol.JoinAddresses.In(t.Speaks()) && ok && j.Token == c.TokenId &&
+		bytes.Equal(j.IssuerKey, c.IssuerKey) && j.Address != c.Address
 }
 
 // repeatJoin handles a repeated join request. It rejects the request if the coordinator has since

@@ -35,6 +35,7 @@ var recorded = map[string]string{
 	"testdata/v4-query.log":      "query",
 	"testdata/v4-weights.log":    "weights",
 	"testdata/v5-standing.log":   "standing",
+	"testdata/v7-address.log":    "joinaddress",
 	"testdata/v7-backtest.log":   "backtest",
 }
 

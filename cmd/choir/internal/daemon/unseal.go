@@ -137,6 +137,11 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	if k.box != nil && k.dir == dir {
 		return k.box, nil
 	}
+	// The daemon's directory is the parent of dir, and holds further secrets.
+	err := RevokeGroupAccess(k.t, filepath.Dir(dir), filepath.Join(filepath.Base(dir), "data.key"), ".")
+	if err != nil {
+		return nil, err
+	}
 	sealedBy, err := seal.UnsealedBy(dir)
 	fresh := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !fresh {

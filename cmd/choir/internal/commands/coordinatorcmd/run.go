@@ -72,6 +72,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		debug.FreeOSMemory() // release the 256 MiB that scrypt used
 	case c.Join != "":
 		err = c.JoinFederation(ctx, cfg, deps)
+		deps.Listener = nil // Join has closed it, so Run listens again
 	}
 	if err != nil {
 		return c.addHint(file, err)

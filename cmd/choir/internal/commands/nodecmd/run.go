@@ -116,5 +116,10 @@ func (c *runCommand) Enrol(ctx context.Context, cfg node.Config, deps node.Deps)
 	if err := node.AwaitEnrolment(ctx, cfg, deps, token); err != nil {
 		return daemon.EnrolError(err)
 	}
-	return localnode.RememberConfig(c.ContextFlag, c.Config)
+	// A container's home directory is often unwritable, and the node does not need the context.
+	if err := localnode.RememberConfig(c.ContextFlag, c.Config); err != nil {
+		deps.Log.Warn("cannot record this node in the context; pass --config to its commands",
+			"error", err)
+	}
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/coordinator"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/usererr"
@@ -85,6 +86,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return err
 	}
 	defer unlock()
+	// The coordinator and the nodes do the same for their directories when they open their keys.
+	if err := daemon.RevokeGroupAccess(t, d.dir(), "context/operator.key", "context", "root.key",
+		passphraseFile, "logs"); err != nil {
+		return err
+	}
 	if err := d.prepareFolder(); err != nil {
 		return err
 	}

@@ -1,0 +1,31 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/internal/protocol"
+)
+
+// checkApplicant returns an error unless this coordinator reaches the named applicant at the
+// address in its join request. A new coordinator counts towards majorities from its approval, so an
+// unreachable one could stop all training. Without a join request, there is nothing to check.
+func (c *Coordinator) checkApplicant(ctx context.Context, name string) error {
+	s := c.replica.State()
+	join, ok := s.Joins[name]
+	if !ok {
+		return nil
+	}
+	err := c.wire.Probe(ctx, join.Address, join.Key)
+	if err == nil {
+		return nil
+	}
+	fix := "correct address in its configuration and start it again with the same token"
+	if !protocol.JoinAddresses.In(s.Speaks()) {
+		fix = "revoke its token and start it with a new token, the correct address and the " +
+			"version of choir that " + c.cfg.Name + " runs"
+	}
+	return fmt.Errorf("%s cannot reach %s at %s (%v); keep %[2]s running and open that port to "+
+		"the coordinators, or %[5]s; then approve it again",
+		c.cfg.Name, name, join.Address, err, fix)
+}
