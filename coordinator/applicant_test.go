@@ -117,8 +117,8 @@ func (f *testFederation) approveUnchecked(at, name string) error {
 	req := f.signApproval(name)
 	approval := &choirv1.ApproveCoordinator{Name: name, Chain: req.Chain, Issuer: req.Issuer,
 		TimeMs: time.Now().UnixMilli()}
-	return f.member(at).proposer.Commit(f.ctx(),
-		&choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{ApproveCoordinator: approval}}, nil)
+	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{ApproveCoordinator: approval}}
+	return f.member(at).proposer.Commit(f.ctx(), cmd, nil)
 }
 
 // raftFilter is a network in which Raft connections to one address fail while `closed` is set.

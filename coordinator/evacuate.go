@@ -93,7 +93,8 @@ func (c operatorsService) evacuate(
 	ctx context.Context, s *state.State, remaining []state.Coordinator,
 ) error {
 	remains := func(name string) bool {
-		return slices.ContainsFunc(remaining, func(v state.Coordinator) bool { return v.Name == name })
+		return slices.ContainsFunc(remaining,
+			func(v state.Coordinator) bool { return v.Name == name })
 	}
 	stay := slices.DeleteFunc(c.blobPeers(), func(p blobs.Peer) bool { return !remains(p.Name) })
 	all := len(remaining)

@@ -77,7 +77,9 @@ func (f *testFederation) joinToken() *seal.Token {
 }
 
 // apply calls Join with a listener on the applicant's address.
-func (f *testFederation) apply(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
+func (f *testFederation) apply(
+	ctx context.Context, cfg Config, deps Deps, token *seal.Token,
+) error {
 	listener, err := f.place.Listen(cfg.Address)
 	if err != nil {
 		return err

@@ -48,7 +48,8 @@ func (c *Coordinator) checkUnstartedRemoval(
 ) error {
 	answers := c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{})
 	published := c.roster.Load()
-	if answers[leaving].GetApplied() > 0 || published != nil && published.Version >= s.RosterVersion() {
+	accepted := published != nil && published.Version >= s.RosterVersion()
+	if accepted || answers[leaving].GetApplied() > 0 {
 		return errors.New("it has received the log, but has not signed the roster in it yet; keep " +
 			"it running, and try again")
 	}

@@ -60,16 +60,17 @@ func ListenAsApplicant(listener net.Listener, key ed25519.PrivateKey) (*Applican
 		return nil, err
 	}
 	a := &Applicant{Contacted: make(chan struct{}, 1)}
-	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	onHello := func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		select {
 		case a.Contacted <- struct{}{}:
 		default:
 		}
-		return nil, nil // keeps the configuration
+		return config, nil
 	}
 	a.wire = &Wire{
-		Listener: listener, Address: listener.Addr(), ServerTLS: config,
-		Log: slog.New(slog.DiscardHandler), CountRefused: func() {},
+		Listener: listener, Address: listener.Addr(),
+		ServerTLS: &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: onHello},
+		Log:       slog.New(slog.DiscardHandler), CountRefused: func() {},
 		Allowed: func(string, seal.Role) bool { return false },
 	}
 	a.wire.Prepare()

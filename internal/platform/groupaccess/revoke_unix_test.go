@@ -59,7 +59,8 @@ func TestRevoke(t *testing.T) {
 	}
 	unlock()
 	for _, want := range []bool{true, false} {
-		if revoked, err := Revoke(shared.Name(), "keys/data.key", "."); err != nil || revoked != want {
+		revoked, err := Revoke(shared.Name(), "keys/data.key", ".")
+		if err != nil || revoked != want {
 			t.Fatalf("revoked is %v, %v; want %v", revoked, err, want)
 		}
 	}
@@ -76,15 +77,16 @@ func TestRevokeFinishesAfterACrash(t *testing.T) {
 	wantModes(t, shared, map[string]fs.FileMode{"blobs/a": 0o600})
 }
 
-// Another user's entries are replaced, also if a crash left half a replacement. The replaced file is
-// overwritten, unless it has another link.
+// Another user's entries are replaced, also if a crash left half a replacement. The replaced file
+// is overwritten, unless it has another link.
 func TestReplace(t *testing.T) {
 	shared := sharedTree(t)
 	must(t, shared.Mkdir("blobs"+suffix, 0o700), shared.Rename("blobs/a", "blobs"+suffix+"/a"))
 	must(t, shared.replaceDir("blobs", 0o700))
 	must(t, shared.WriteFile("blobs/a"+suffix, []byte("half"), 0o600))
 	must(t, shared.Link("blobs/b", "backup"))
-	for name, want := range map[string]string{"blobs/a": string(make([]byte, 7)), "blobs/b": "blobs/b"} {
+	remains := map[string]string{"blobs/a": string(make([]byte, 7)), "blobs/b": "blobs/b"}
+	for name, want := range remains {
 		old, err := shared.Open(name)
 		must(t, err)
 		info, err := old.Stat()

@@ -138,8 +138,8 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 		return k.box, nil
 	}
 	// The daemon's directory is the parent of dir, and holds further secrets.
-	err := RevokeGroupAccess(k.t, filepath.Dir(dir), filepath.Join(filepath.Base(dir), "data.key"), ".")
-	if err != nil {
+	marker := filepath.Join(filepath.Base(dir), "data.key")
+	if err := RevokeGroupAccess(k.t, filepath.Dir(dir), marker, "."); err != nil {
 		return nil, err
 	}
 	sealedBy, err := seal.UnsealedBy(dir)
