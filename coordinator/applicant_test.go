@@ -118,7 +118,11 @@ func (f *testFederation) approveUnchecked(at, name string) error {
 	approval := &choirv1.ApproveCoordinator{Name: name, Chain: req.Chain, Issuer: req.Issuer,
 		TimeMs: time.Now().UnixMilli()}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{ApproveCoordinator: approval}}
-	return f.member(at).proposer.Commit(f.ctx(), cmd, nil)
+	operator, err := seal.VerifyChain(f.operator.Chain, f.root.Certificate(), time.Now())
+	if err != nil {
+		return err
+	}
+	return f.member(at).proposer.Commit(cluster.WithPerson(f.ctx(), operator), cmd, nil)
 }
 
 // raftFilter is a network in which Raft connections to one address fail while `closed` is set.
