@@ -277,7 +277,14 @@ func (l *life) joinCoordinator(address string) {
 	c := new(commandLine).Coordinator.Run
 	c.Join = l.token("coordinator")
 	l.configureCoordinator(address)
-	l.startCoordinator(c.JoinFederation)
+	l.startCoordinator(func(ctx context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
+		listener, err := l.network.Relisten(cfg.Name, cfg.Address)
+		if err != nil {
+			return err
+		}
+		deps.Listener = listener
+		return c.JoinFederation(ctx, cfg, deps)
+	})
 }
 
 // enrol performs the first step of choir node --join-file.
