@@ -277,14 +277,15 @@ func (l *life) joinCoordinator(address string) {
 	c := new(commandLine).Coordinator.Run
 	c.Join = l.token("coordinator")
 	l.configureCoordinator(address)
-	l.startCoordinator(func(ctx context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
+	join := func(ctx context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
 		listener, err := l.network.Relisten(cfg.Name, cfg.Address)
 		if err != nil {
 			return err
 		}
 		deps.Listener = listener
 		return c.JoinFederation(ctx, cfg, deps)
-	})
+	}
+	l.startCoordinator(join)
 }
 
 // enrol performs the first step of choir node --join-file.

@@ -37,7 +37,7 @@ func ProbeTLS(key ed25519.PublicKey, proto string) *tls.Config {
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			switch {
-			case intercepted(cs):
+			case Intercepted(cs):
 				return ErrIntercepted
 			case !key.Equal(cs.PeerCertificates[0].PublicKey):
 				return errors.New("the server there has a different key")

@@ -77,8 +77,8 @@ func ClientTLS(
 var ErrIntercepted = fmt.Errorf("%w or to any other federation: a proxy or load balancer is "+
 	"terminating TLS, or another service is listening on this address", ErrForeign)
 
-// intercepted reports whether none of a server's certificates contains a choir identity.
-func intercepted(cs tls.ConnectionState) bool {
+// Intercepted reports whether none of a server's certificates contains a choir identity.
+func Intercepted(cs tls.ConnectionState) bool {
 	return !slices.ContainsFunc(cs.PeerCertificates, func(c *x509.Certificate) bool {
 		return len(c.URIs) > 0 && c.URIs[0].Scheme == "choir"
 	})
@@ -88,7 +88,7 @@ func verifyServer(
 	cs tls.ConnectionState, root *x509.Certificate, now time.Time, proto string,
 	want func(Identity) error,
 ) error {
-	if intercepted(cs) {
+	if Intercepted(cs) {
 		return ErrIntercepted
 	}
 	if cs.NegotiatedProtocol != proto {
@@ -119,7 +119,7 @@ func PinnedTLS(
 		// certificate chain leads to the root with the given fingerprint.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			if intercepted(cs) {
+			if Intercepted(cs) {
 				return ErrIntercepted
 			}
 			i := slices.IndexFunc(cs.PeerCertificates,
