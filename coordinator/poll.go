@@ -131,6 +131,7 @@ func (c nodesService) pollReply(
 	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)
 	reply.Ended, reply.Officers = attemptOutcomes(s, node, req.Uncertain), s.OfficerKeys()
 	reply.Canaries, reply.Forget = canary.Running(s), releasableJobs(s, req.Keeps)
+	reply.Idle = idleJobs(s, req.Keeps)
 	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
 		r, _ := s.Release(ref.Model, ref.Version)
 		return r.From > 0
@@ -369,4 +370,14 @@ func (c nodesService) addresses(s *state.State, task *choirv1.Task) []*choirv1.U
 		})
 	}
 	return out
+}
+
+// idleJobs returns those of a node's jobs that have no run in progress.
+func idleJobs(s *state.State, jobs []string) (idle []string) {
+	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
+		if j := s.Jobs[name]; j.Ended() || j.State == state.JobPaused || j.Shown() == state.JobResting {
+			idle = append(idle, name)
+		}
+	}
+	return idle
 }

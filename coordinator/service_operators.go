@@ -103,20 +103,29 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 // release, it reads them from the released model.
 func (c *Coordinator) algorithmOf(ctx context.Context, rel *choirv1.Release) ([]byte, error) {
 	j := c.replica.State().Jobs[rel.Job]
+	var s *fedavg.Settings
 	if j != nil && (j.Updated == nil || rel.Version > j.Updated.Over && rel.From == 0) {
-		s, err := jobspec.Settings(j.MustSpec())
-		if err != nil {
+		var err error
+		if s, err = jobspec.Settings(j.MustSpec()); err != nil {
 			return nil, err
 		}
-		return jobspec.Encode(s)
+		// After a job update, only the file of an external model knows which code trained it.
+		if j.Updated == nil || !s.Architecture.IsExternal() {
+			return jobspec.Encode(s)
+		}
 	}
 	m, err := c.rounds.LoadModel(ctx, state.Digest(rel.Variants[0].Blob))
 	if err != nil {
 		return nil, err
 	}
-	s := &fedavg.Settings{Architecture: m.Network.Architecture()}
-	if m.Schema != nil && m.Schema.Inputs() != schemas.InputsStandard {
-		s.Inputs = m.Schema.Inputs()
+	if s == nil {
+		s = &fedavg.Settings{Architecture: m.Network.Architecture()}
+		if m.Schema != nil && m.Schema.Inputs() != schemas.InputsStandard {
+			s.Inputs = m.Schema.Inputs()
+		}
+	}
+	if m.External != nil {
+		s.TrainerCode = m.External.CodeSpec()
 	}
 	return jobspec.Encode(s)
 }

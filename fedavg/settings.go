@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/protocol/device"
 	"choir.example/model"
 )
@@ -38,6 +39,8 @@ type Settings struct {
 	// named strings, numbers and booleans that are passed to the trainers of an external model; see
 	// docs/how-to/trainer.md
 	ForTrainer map[string]any `json:"settings,omitempty" yaml:"settings"`
+	// TrainerCode names the code that trains an external model. It comes from the initial model.
+	TrainerCode trainercode.Spec `json:"trainer_code,omitzero" yaml:"-"`
 	// Running lists the ranges of parameters that hold running statistics, as in batch
 	// normalisation. These parameters are simply averaged, whatever the strategy and the
 	// quantisation grid. FitTo sets this field.
@@ -122,6 +125,9 @@ func (s LocalSettings) check() error {
 func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, error) {
 	spec, err := s.Head.Spec(s.Architecture, input, outputs, ids...)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.TrainerCode.Files.Check(); err != nil {
 		return nil, err
 	}
 	if err := setting.CheckFreeform("settings", s.ForTrainer); err != nil {

@@ -30,6 +30,7 @@ func (n *Node) alerts() []Alert {
 	all = append(all, n.damageAlerts()...)
 	all = append(all, n.budget.restores.Alerts()...)
 	all = append(all, n.trainer.Columns.Alerts(context.Background())...)
+	all = append(all, n.trainer.Runs.Alerts()...)
 	if _, low := n.freeDisk(); low {
 		all = append(all, alerts.LowDisk())
 	}

@@ -93,6 +93,7 @@ func (t *trial) setUpTrainers() error {
 		return err
 	}
 	first.External.Job = jobName
+	first.External.Code = nil // an experiment runs the code as it is now, and records its digests
 	s := t.exp.settings()
 	if err := s.FitTo(first.External); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -73,6 +74,9 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 		all.add(f.key, "from "+was.formatSetting(f.key, f.usual, f.was)+" to "+
 			now.formatSetting(f.key, f.usual, f.now))
 	}
+	if how := codeChange(was.TrainerCode.Files, now.TrainerCode.Files); how != "" {
+		all.add("trainer code", how)
+	}
 	if to.Differences && !from.Differences && was.Privacy.Updates == now.Privacy.Updates {
 		all.add("protocol", "releases no longer need complete fixed sets")
 	}
@@ -80,6 +84,19 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 		all.add("protocol", "each device's counts are now bounded")
 	}
 	return all, err
+}
+
+// codeChange describes how a trainer's code has changed, or returns "" if it has not.
+func codeChange(was, now trainercode.Files) string {
+	names := was.Differing(now)
+	if names == nil {
+		return ""
+	}
+	how := fmt.Sprintf("from %.12s to %.12s", cmp.Or(was.Digest(), "none"), cmp.Or(now.Digest(), "none"))
+	if at := slices.Index(names, trainercode.Script); at >= 0 {
+		names[at] = "the script"
+	}
+	return how + ", in " + missingIn(nil, names)
 }
 
 type changeList []*choirv1.JobChange

@@ -144,6 +144,7 @@ func (d *Description) inherit(start *fedavg.Settings) {
 		return
 	}
 	d.Architecture, d.Running = withFrozen(start.Architecture, d.Architecture.Frozen), start.Running
+	d.TrainerCode = start.TrainerCode
 	own, theirs := reflect.ValueOf(&d.Head).Elem(), reflect.ValueOf(start.Head)
 	for i := range own.NumField() {
 		if own.Field(i).IsZero() {

@@ -253,6 +253,8 @@ const (
 	// ReleaseGate holds a job's model if it is clearly worse than the served release or the baseline.
 	// Nodes evaluate a served model that reads more than the job's schema has.
 	ReleaseGate Feature = V7
+	// TrainerCode lets a job, its terms and its models name the code of their external trainer.
+	TrainerCode Feature = V7
 	// Differences lets a masked network stop early and release without complete fixed sets.
 	Differences Feature = V7
 	// AlertCodes lets masked nodes report their alerts as codes, and end a table's silence.

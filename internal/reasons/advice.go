@@ -63,7 +63,7 @@ func (r *Reason) splitAdvised() (cause string, fix advice.Text) {
 func (r *Reason) offer() advice.Text {
 	status := advice.Choir("node status")
 	switch r.Code {
-	case TaskFailed, BadPeersFile:
+	case TaskFailed, BadPeersFile, OtherCode, ReleaseOtherCode:
 		return advice.New("; run ", status, " on the node for details")
 	case TrainerFailed:
 		return advice.New(", or run ", status, " on the node")

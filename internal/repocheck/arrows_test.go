@@ -23,6 +23,7 @@ var base = []string{
 	"internal/job/family",
 	"internal/job/generation",
 	"internal/job/mechanism",
+	"internal/job/trainercode",
 	"internal/job/trainermetrics",
 	"internal/memo",
 	"internal/modelimport",

@@ -39,6 +39,8 @@ type Scope struct {
 	// Differences is true if a masked job decides by the differences between models, which nodes
 	// add to sums over any group. Sums with and without a node reveal its differences.
 	Differences bool
+	// Code is the digest of the trainer's code in hex. It is empty if the job names no code.
+	Code string
 }
 
 // Encoder identifies the pretrained model that converts the text in a column into vectors.
@@ -73,7 +75,7 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("the optional scope is empty; the field must be non-empty or omitted")
 	}
-	flags := s.Devices || s.Backtest || s.Differences
+	flags := s.Devices || s.Backtest || s.Differences || s.Code != ""
 	lists := len(s.Encoders)+len(s.Shareable) > 0 || flags
 	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || lists) {
 		return
@@ -119,22 +121,29 @@ func (s *Scope) visit(v visitor) {
 		return
 	}
 	v.bool(&s.Devices)
-	if !v.more(s.Backtest || s.Differences) {
+	if !v.more(s.Backtest || s.Differences || s.Code != "") {
 		if !s.Devices {
 			v.fail("the optional flag for devices is false; the field must be true or omitted")
 		}
 		return
 	}
 	v.bool(&s.Backtest)
-	if !v.more(s.Differences) {
+	if !v.more(s.Differences || s.Code != "") {
 		if !s.Backtest {
 			v.fail("the optional flag for a backtest is false; the field must be true or omitted")
 		}
 		return
 	}
 	v.bool(&s.Differences)
-	if !s.Differences {
-		v.fail("the optional flag for differences is false; the field must be true or omitted")
+	if !v.more(s.Code != "") {
+		if !s.Differences {
+			v.fail("the optional flag for differences is false; the field must be true or omitted")
+		}
+		return
+	}
+	v.str(&s.Code)
+	if s.Code == "" {
+		v.fail("the optional digest of the code is empty; the field must be non-empty or omitted")
 	}
 }
 

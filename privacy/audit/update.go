@@ -125,7 +125,7 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 	sums := r.Masks == Masks{} || next.FixedGroups == r.FixedGroups && next.Repeats == r.Repeats &&
 		(was.Differences || !now.Differences)
 	return !was.IsZero() && reads && shares && nodes && often && sums && next.Purpose == r.Purpose &&
-		now.Trainer == was.Trainer && (r.MayRenew() || !next.MayRenew())
+		now.Trainer == was.Trainer && now.Code == was.Code && (r.MayRenew() || !next.MayRenew())
 }
 
 // NarrowedBy reports whether the new terms (next) forbid something that the current terms (r)

@@ -17,6 +17,7 @@ Its source is python/choir/__init__.py. The package adds Flower's apps and sciki
 
 import argparse
 import array
+import ast
 import base64
 import collections
 import contextlib
@@ -104,6 +105,7 @@ def serve(model=None, example=None, *, start=None, freeze=True):
     flags.add_argument("--save")
     flags.add_argument("--socket")
     said = flags.parse_known_args()[0]
+    _code()  # before an owner can replace a file that this process has already read
     adapter = _adapter(model, start, freeze)
     if start is not None and not isinstance(adapter, _Flower):
         sys.exit("start is for Flower apps and clients only; other models start from their own tensors")
@@ -388,12 +390,14 @@ def _digest(tensor):
     return hashlib.sha256(_stored(tensor)[2]).hexdigest()
 
 
-def _encode(tensors, about=None, ties=(), frozen=(), adapter=None):
+def _encode(tensors, about=None, ties=(), frozen=(), adapter=None, code=None):
     heads, bodies, at = {"__metadata__": dict(ties)}, [], 0  # as safetensors' save_model notes ties
     if frozen:
         heads["__metadata__"]["choir.frozen"] = json.dumps(frozen)
     if adapter:
         heads["__metadata__"]["choir.adapter"] = json.dumps(adapter, sort_keys=True)
+    if code:
+        heads["__metadata__"]["choir.code"] = json.dumps(code.digests(), sort_keys=True)
     if about:
         heads["__metadata__"]["choir.external"] = json.dumps(about)
     for name, tensor in tensors.items():
@@ -404,6 +408,103 @@ def _encode(tensors, about=None, ties=(), frozen=(), adapter=None):
     header = json.dumps(heads).encode()
     header += b" " * (-len(header) % 8)
     return b"".join([struct.pack("<Q", len(header)), header, *bodies])
+
+
+# The trainer's code
+
+
+class _Code:
+    """The script, and the modules beside it that its import statements name. choir is a library."""
+
+    def __init__(self, path):
+        self._path = os.path.realpath(path)
+        self._beside = self.dir = os.path.dirname(self._path)
+        while os.path.isfile(os.path.join(self.dir, "__init__.py")) and self.dir != os.path.dirname(self.dir):
+            self.dir = os.path.dirname(self.dir)  # the script is in a package
+        self.script = self._name(self._path)
+        self.sources = {}
+        self._add("__main__", self._path)
+
+    def digests(self):
+        return {name: hashlib.sha256(text).hexdigest() for name, text in self.sources.items()}
+
+    def describe(self):
+        """Returns the payload of the reply to hello."""
+        sources = {name: base64.b64encode(text).decode() for name, text in self.sources.items()}
+        about = {"files": self.digests(), "dir": self.dir, "script": self.script, "sources": sources}
+        return json.dumps(about).encode()
+
+    def _name(self, path):
+        return os.path.relpath(path, self.dir).replace(os.sep, "/")
+
+    def _add(self, name, path):
+        with open(path, "rb") as file:
+            self.sources[name] = file.read().replace(b"\r\n", b"\n")
+        try:
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                tree = ast.parse(self.sources[name])
+        except (SyntaxError, ValueError):  # Python reports it if the module is ever imported
+            return
+        package = self._name(path).split("/")[:-1]
+        self._add_module(self.dir, package)
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Import):
+                for alias in node.names:
+                    self._add_absolute(alias.name.split("."))
+            elif isinstance(node, ast.ImportFrom):
+                for alias in node.names:
+                    parts = [*(node.module.split(".") if node.module else []), alias.name]
+                    if not node.level:
+                        self._add_absolute(parts)
+                    elif node.level <= len(package):
+                        self._add_module(self.dir, package[:len(package) - node.level + 1] + parts)
+
+    def _add_absolute(self, parts):
+        installed = os.path.basename(self.dir) in ("site-packages", "dist-packages")
+        if parts[0] != "choir" and (not installed or parts[0] == self.script.split("/")[0]):
+            self._add_module(self.dir, parts)
+            self._add_module(self._beside, parts)
+
+    def _add_module(self, folder, parts):
+        """Adds a module and the packages that contain it, as far as they exist."""
+        for part in parts:
+            folder = os.path.join(folder, part)
+            for path in os.path.join(folder, "__init__.py"), folder + ".py":
+                if os.path.isfile(path) and path != self._path and self._name(path) not in self.sources:
+                    self._add(self._name(path), path)
+
+
+def _read_code():
+    """Returns the code on disk, or None for a notebook, python -c and choir's own trainers."""
+    main = sys.modules["__main__"]
+    path = getattr(main, "__file__", None)
+    if not path or not os.path.isfile(path) or getattr(main, "__package__", None) == "choir":
+        return None
+    return _Code(path)
+
+
+_code = functools.cache(_read_code)  # the code that this process runs
+
+_RUN_MODULE = """import runpy, sys
+sys.path[0] = sys.argv.pop(1)
+runpy.run_module(sys.argv.pop(1), run_name="__main__", alter_sys=True)"""
+
+
+def _switch(connection, folder, script):
+    """Replaces this process with a script in a folder, which then answers on the connection."""
+    flags = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    flags.add_argument("--socket")
+    start = [os.path.join(folder, script)]
+    if "/" in script and getattr(sys.modules["__main__"], "__package__", None):  # python -m
+        start = ["-c", _RUN_MODULE, folder, os.path.splitext(script)[0].replace("/", ".")]
+    paths = [folder, os.environ.get("PYTHONPATH"), None if __package__ else os.path.dirname(__file__)]
+    if __package__ and os.path.dirname(os.path.dirname(__file__)) == _code().dir:
+        paths.append(_code().dir)
+    connection.set_inheritable(True)
+    os.execve(sys.executable, [sys.executable, *start, *flags.parse_known_args()[1]],
+              {**os.environ, "CHOIR_FD": str(connection.fileno()),
+               "PYTHONPATH": os.pathsep.join(filter(None, paths))})
 
 
 # Kinds of models
@@ -492,7 +593,7 @@ class _Tensors:
 
     def save(self, path, example):
         tensors = self.tensors()
-        body = _encode(tensors, self.describe(example), _ties(tensors), self.untrained())
+        body = _encode(tensors, self.describe(example), _ties(tensors), self.untrained(), code=_code())
         with open(path, "wb") as file:
             file.write(body)
 
@@ -774,7 +875,7 @@ class _Peft(_Torch):
 
     def _write(self, path, tensors, about=None):
         adapter = {"config": _settings(self._config), "files": self._base.files}
-        body = _encode(tensors, about, _ties(tensors), adapter=adapter)
+        body = _encode(tensors, about, _ties(tensors), adapter=adapter, code=_code())
         with open(path, "wb") as file:
             file.write(body)
 
@@ -1336,6 +1437,9 @@ def _listen(path, adapter):
             if os.fork() == 0:
                 listener.close()
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+                installed = _read_code()
+                if installed and installed.sources != _code().sources:
+                    _switch(connection, installed.dir, installed.script)
                 _answer(connection, adapter)
 
 
@@ -1358,8 +1462,11 @@ def _answer(connection, adapter):
             if task.do == "hello":
                 reply = _hello(request)
                 adapter.prepare()
-                wire.send(reply)
+                wire.send(reply, _code().describe() if request.get("code") and _code() else b"")
                 continue
+            if task.do == "switch":
+                wire.send({})
+                _switch(connection, request["dir"], request["script"])
             if task.model != loaded:  # a name is never used for another model
                 file, loaded = _load(adapter, task, personal), task.model
             task._stored_state = adapter.state

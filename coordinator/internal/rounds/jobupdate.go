@@ -39,6 +39,9 @@ func (rs *Rounds) PrepareUpdate(
 	if err := cmp.Or(was.checkSameTask(now), was.checkShape(now)); err != nil {
 		return err
 	}
+	if err := rs.checkNewCode(ctx, j, was, now); err != nil {
+		return err
+	}
 	// The new settings enable secure aggregation with fixed sets of nodes. This cannot be undone,
 	// so first check that the job's nodes can form such a set.
 	if !was.Declared.Guarded() && now.Declared.NeedsSets() {
@@ -186,6 +189,22 @@ func (p *ParsedJob) checkShape(next *ParsedJob) error {
 			now, was, newJobHint)
 	}
 	return nil
+}
+
+// checkNewCode returns an error if an update adopts trainer code that the job's weights do not fit.
+func (rs *Rounds) checkNewCode(ctx context.Context, j *state.Job, was, now *ParsedJob) error {
+	if now.Declared.Code == "" || now.Declared.Code == was.Declared.Code || j.Model.IsZero() {
+		return nil
+	}
+	m, err := rs.LoadModel(ctx, j.Model)
+	switch {
+	case err != nil || m.External == nil:
+		return err
+	case now.Code.Tensors != "" && now.Code.Tensors != m.External.TensorsDigest():
+		return errors.New("the new trainer code has other tensors, so the job's weights do not fit; " +
+			newJobHint + " and the same model name")
+	}
+	return now.checkImported(m)
 }
 
 // keepStart copies the starting model from the job's old settings (`was`) to its new settings (p).
@@ -349,6 +368,6 @@ func (rs *Rounds) PreviewUpdate(
 	}
 	out.Anew = p.Schema != nil && (leaves || len(b.GetStart()) == 0) &&
 		(recalled || j.Update.Reshapes || ok && j.PrefersFromScratch())
-	out.Anew = out.Anew || j.Update.Restarts
+	out.Anew = out.Anew && !p.Declared.Family.Has(capability.Trainer) || j.Update.Restarts
 	return err
 }

@@ -106,6 +106,7 @@ func (rs *Rounds) storeNextModel(
 		return m, err
 	}
 	all.statistics = global.Statistics
+	global.External = global.External.TrainedBy(p.Code) // a job update may have adopted new code
 	kept, err := rs.strategyState(ctx, p, r.Strategy)
 	if err != nil {
 		return m, err

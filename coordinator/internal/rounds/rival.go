@@ -118,10 +118,22 @@ func (p *ParsedJob) whyOtherKind(m *model.Model) string {
 	// An adapter's architecture includes a digest of its configuration and base model.
 	case !native && !sameParameters(p.Network, m.Network):
 		return "an external trainer can run only its own architecture"
+	case !p.predictsAlike(m):
+		return "it was trained with other trainer code, which some nodes may not have"
 	case own.UsesLog != other.UsesLog || own.UsesLog && p.Schema.Problem() != m.Schema.Problem():
 		return "it is another kind of model"
 	case p.Network.Repeats() != m.Network.Repeats():
 		return "only one of the two recommends items that a customer already has"
 	}
 	return ""
+}
+
+// predictsAlike reports whether the job's trainer computes the same function from m's weights as
+// m's own code does. Other code does so only if both have saved the graph that nodes serve.
+func (p *ParsedJob) predictsAlike(m *model.Model) bool {
+	if m.External == nil || m.External.Code.Digest() == p.Declared.Code {
+		return true
+	}
+	_, err := m.Native()
+	return err == nil && m.External.GraphDigest() == p.Code.Graph
 }

@@ -73,6 +73,7 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	}
 	if d.Family.Has(capability.Trainer) {
 		s.Trainer = cmp.Or(d.Settings, "{}")
+		s.Code = d.Code
 	}
 	for _, m := range spec.Where {
 		s.Where = append(s.Where, audit.Condition{Label: m.Label, Values: m.Values})

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/protocol/device"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -44,6 +45,7 @@ type Declared struct {
 	// PaysAttempts is true if every attempt spends privacy budget, even one that fails.
 	PaysAttempts bool
 	Settings     string // settings for external trainers, as JSON; empty if there are none
+	Code         string // digest of the trainer's code; empty if the job names none
 	Query        bool   // the job is a query and trains no model
 	Devices      bool   // the job's nodes are devices
 	// BoundedCounts is true if each device's counts are bounded; see fedavg.Settings.
@@ -87,7 +89,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		Recommend, Population           string
 		Strategy                        struct{ Name string }
 		Local                           struct{ Optimiser struct{ Kind string } }
-		BoundedCounts                   bool `json:"bounded_counts"`
+		BoundedCounts                   bool             `json:"bounded_counts"`
+		Code                            trainercode.Spec `json:"trainer_code"`
 	}
 	var a model.Architecture
 	var privacy mechanism.Privacy
@@ -105,6 +108,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
 	d.Settings, d.Query = string(sections.Settings), IsQuery(spec)
+	d.Code = sections.Code.Files.Digest()
 	d.Devices = sections.Population == device.Population
 	d.BoundedCounts = d.Devices && sections.BoundedCounts
 	d.FixedGroups = d.Masks.On && d.Family.FixedGroups

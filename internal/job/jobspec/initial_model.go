@@ -19,7 +19,8 @@ func (j Job) InitialModel(
 	if given == nil {
 		m.Params = j.Initial(t, spec.Seed)
 	} else {
-		m.Params, m.External = given.Params, given.External
+		m.Params = given.Params
+		m.External = given.External.TrainedBy(j.Code)
 	}
 	if t == nil || j.Schema.Classes() > 1 && protocol.Of(spec.Protocol) == protocol.Oldest {
 		return m

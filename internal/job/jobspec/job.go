@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/query"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -32,6 +33,7 @@ type Job struct {
 	Task       task.Task // what the model predicts
 	Protection protect.Protection
 	Declared   Declared
+	Code       trainercode.Spec // the code that trains an external model; zero if it is unknown
 	// Review describes how an evaluation round compares several models on the same rows. WithReview
 	// sets it.
 	Review review.Layout
@@ -80,6 +82,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 		return j, err
 	}
 	j.Task, j.Declared = Task(spec), Declare(spec)
+	j.Code = settings.TrainerCode
 	if build == nil {
 		j.Algorithm, err = algorithmFor(spec, settings, j.Schema)
 	} else {

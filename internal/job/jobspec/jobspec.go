@@ -39,10 +39,12 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 }
 
 // Needs returns the oldest protocol version that supports all of an algorithm's settings. List here
-// each setting that needs a version above protocol.Floor, with Feature.NeededIf. None does yet.
+// each setting that needs a version above protocol.Floor, with Feature.NeededIf.
 //
 // The result for other settings is protocol.Oldest, because old Raft logs contain them.
-func Needs(*fedavg.Settings) uint32 { return protocol.Oldest }
+func Needs(s *fedavg.Settings) uint32 {
+	return max(protocol.Oldest, protocol.TrainerCode.NeededIf(len(s.TrainerCode.Files) > 0))
+}
 
 // Settings returns a job's algorithm settings. It rejects settings that are not in the canonical
 // encoding of Encode.

@@ -35,7 +35,7 @@ func (s *Session) Generate(
 	q := s.request("generate", 1)
 	q.Options, q.Seed = o, o.Seed
 	var stopped error
-	err = s.program.do(ctx, s.caller, func(c *process) error {
+	err = s.program.do(ctx, s.caller, s.Code, func(c *process) error {
 		if stopped = ctx.Err(); stopped != nil {
 			return nil
 		}

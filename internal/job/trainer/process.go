@@ -28,17 +28,30 @@ type process struct {
 	acceptsTexts bool // whether the trainer declared at start-up that it can read raw texts
 	// The trainer also declares whether it can read a text label, and generate texts.
 	acceptsTextLabels, generates bool
+
+	code      Code              // as reported in the handshake
+	kept      bool              // Program.Keep has saved that code
+	installed map[string]string // the result of Program.Installed before the process started
+	saved     *Code             // the copy that the process should run; may be nil
+	copyDir   string            // where that copy is unpacked; empty if it is not
 }
 
 // start starts the command, or connects to the socket.
 func (p *Program) start(ctx context.Context) (_ *process, err error) {
-	c := &process{}
+	c := &process{saved: p.savedCode()}
+	if p.Keep != nil {
+		c.installed = p.Installed()
+	}
 	var pipe *os.File
 	if p.cfg.Socket == "" {
-		c.cmd = exec.Command(p.cfg.Command[0], p.cfg.Command[1:]...)
+		command, err := p.commandFor(c)
+		if err != nil {
+			return nil, errors.Join(err, os.RemoveAll(c.copyDir))
+		}
+		c.cmd = exec.Command(command[0], command[1:]...)
 		c.cmd.Dir, c.cmd.Env = p.cfg.Dir, append(os.Environ(), p.cfg.Env...)
 		if c.conn, pipe, err = spawn(c.cmd); err != nil {
-			return nil, fmt.Errorf("start the command: %w", err)
+			return nil, errors.Join(fmt.Errorf("start the command: %w", err), os.RemoveAll(c.copyDir))
 		}
 	} else {
 		if c.conn, err = (&net.Dialer{}).DialContext(ctx, "unix", p.cfg.Socket); err != nil {
@@ -66,6 +79,7 @@ func (c *process) stop() (end string) {
 	if c.handshake != nil {
 		<-c.handshake
 	}
+	defer os.RemoveAll(c.copyDir)
 	c.output.finish()
 	if c.cmd == nil {
 		// If this fails, Program.Close removes the named pipe later, along with its directory.

@@ -30,6 +30,7 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/trainercode"
 )
 
 // Config configures an external trainer. It specifies either a command or a socket.
@@ -99,6 +100,10 @@ type Program struct {
 	// If Output is set, it receives the process's standard output and standard error as they
 	// arrive, and an Error includes more of their last lines. Its write errors are ignored.
 	Output io.Writer
+	// Keep and Saved are used only by nodes. Keep saves the trainer's code once a request has needed
+	// it. Saved returns a copy for a new process to run instead of the installed code, or nil.
+	Keep  func(*Code) error
+	Saved func() *Code
 
 	cfg  Config
 	dir  string       // directory for exchanged files; created on first use
@@ -108,6 +113,7 @@ type Program struct {
 	// discarded, respectively.
 	accepted, dropped nameSet
 	evaluates         atomic.Bool // the trainer has announced an evaluator
+	refresh           atomic.Bool // see Refresh
 
 	busy    chan struct{} // lock that is held during a request; protects the process field
 	process *process      // nil while no process is running
@@ -189,13 +195,18 @@ func (p *Program) Stopping() bool {
 // Close terminates the process and removes all of its files.
 func (p *Program) Close() error {
 	p.StopStarting()
+	p.Stop()
+	return os.RemoveAll(p.dir)
+}
+
+// Stop terminates the process after the current request. The next request starts another.
+func (p *Program) Stop() {
 	p.busy <- struct{}{}
 	defer func() { <-p.busy }()
 	if p.process != nil {
 		p.process.stop()
 		p.process = nil
 	}
-	return os.RemoveAll(p.dir)
 }
 
 // Error is a failure of a trainer.
@@ -231,8 +242,10 @@ func (e *Error) Error() string {
 }
 
 // do runs one exchange of messages with the trainer, starting the process if necessary. If the
-// exchange fails, it terminates the process.
-func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) error) (err error) {
+// exchange fails, or the process lacks the code that `want` lists, it terminates the process.
+func (p *Program) do(
+	ctx context.Context, who Caller, want trainercode.Files, exchange func(*process) error,
+) (err error) {
 	select {
 	case p.busy <- struct{}{}:
 		defer func() { <-p.busy }()
@@ -240,7 +253,7 @@ func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) er
 		return &Error{Caller: who, Err: fmt.Errorf("the process is busy with another request: %w",
 			ctx.Err())}
 	}
-	if p.process != nil && p.process.handshake == nil && p.process.isDead() {
+	if p.isOutdated(p.process, want) {
 		p.process.stop()
 		p.process = nil
 	}
@@ -260,6 +273,9 @@ func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) er
 		case <-p.closing:
 			return &Error{Caller: who, Err: ErrNotStarted}
 		}
+	}
+	if err == nil {
+		err = p.matchCode(p.process, want)
 	}
 	if err == nil {
 		err = exchange(p.process)
@@ -304,6 +320,10 @@ func (p *Program) begin(ctx context.Context) error {
 // reply.
 func (p *Program) handshake(ctx context.Context, c *process) error {
 	hello := &request{Do: "hello", Protocol: protocolVersion, Log: c.log}
+	if p.Keep != nil {
+		hello.Code = true
+		hello.maxReplyBytes = maxCodeBytes
+	}
 	r, err := c.roundTrip(ctx, hello, nil)
 	if err != nil {
 		return err
@@ -317,5 +337,11 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 	if r.User != nil {
 		p.user.Store(*r.User)
 	}
-	return nil
+	if c.code, err = codeOf(r); err != nil {
+		return err
+	}
+	if switched, err := p.switchToSaved(ctx, c); !switched {
+		return err
+	}
+	return p.handshake(ctx, c)
 }

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/generation"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
@@ -31,6 +32,9 @@ type Session struct {
 	// coordinators. It is nil at first. Each call to Session.Train replaces it.
 	Personal []byte
 	Erasable int // after Train: the number of bytes at the end of Personal that an erasure destroys
+
+	// Code is the code that the trainer must have. If it is empty, any code will do.
+	Code trainercode.Files
 
 	Settings json.RawMessage         // the job's trainer settings; may be nil
 	Reports  bool                    // whether to collect the trainer's custom metrics
@@ -132,7 +136,7 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 	if s.HasTextLabel() {
 		q.Do = "score"
 	}
-	return s.program.do(ctx, s.caller, func(c *process) error {
+	return s.program.do(ctx, s.caller, s.Code, func(c *process) error {
 		r, err := c.roundTrip(ctx, q, &stream{x: x, rows: q.Rows})
 		if err != nil {
 			return err
@@ -169,7 +173,7 @@ func (s *Session) Probe(ctx context.Context) error {
 
 // Evaluate has the trainer evaluate the model on the trainer's own data.
 func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) {
-	err = s.program.do(ctx, s.caller, func(c *process) error {
+	err = s.program.do(ctx, s.caller, s.Code, func(c *process) error {
 		r, err := c.roundTrip(ctx, s.request("evaluate", 0), nil)
 		if err != nil {
 			return err
@@ -258,7 +262,7 @@ func (s *Session) Train(
 	if err != nil {
 		return 0, 0, err
 	}
-	err = s.program.do(ctx, s.caller, func(c *process) error {
+	err = s.program.do(ctx, s.caller, s.Code, func(c *process) error {
 		r, err := c.roundTrip(ctx, q, s.examples(l.Seed))
 		if err != nil {
 			return err

@@ -158,7 +158,7 @@ func (s *Strategy) Report(ctx context.Context) (r Report, err error) {
 // call sends a request, and passes the reply's body to decode, which may be nil.
 func (s *Strategy) call(ctx context.Context, q *request, decode func([]byte) error) error {
 	q.maxReplyBytes = math.MaxInt32
-	err := s.do(ctx, Caller{}, func(c *process) error {
+	err := s.do(ctx, Caller{}, nil, func(c *process) error {
 		r, err := c.roundTrip(ctx, q, nil)
 		if err != nil || decode == nil {
 			return err

@@ -35,6 +35,9 @@ type request struct {
 	Protocol int     `json:"protocol,omitempty"`
 	Log      string  `json:"log,omitempty"`
 	Deadline float64 `json:"deadline,omitempty"`
+	Code     bool    `json:"code,omitempty"` // asks the reply to hello to describe the trainer's code
+	Dir      string  `json:"dir,omitempty"`
+	Script   string  `json:"script,omitempty"`
 	Caller
 	Model   string       `json:"model,omitempty"`
 	Rows    int          `json:"rows,omitempty"`

@@ -80,6 +80,7 @@ func (t *Terms) currentLines() []Line {
 	}
 	if t.Trainer != "" {
 		lines = append(lines, Line{"Trainer", t.trainer()}, Line{"Releases", trainerReleases})
+		lines = append(lines, Line{"Code", t.code()})
 	}
 	if t.Updates > 0 {
 		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; earlier rounds may have had different "+
@@ -286,6 +287,13 @@ func (t *Terms) renewal() string {
 const trainerReleases = "a trainer's model, such as a language model's adapter, can memorise its " +
 	"rows, and every party receives it; secure aggregation does not prevent this, and an erasure " +
 	"does not undo it"
+
+func (t *Terms) code() string {
+	if t.TrainerCode == "" {
+		return "not named; each node runs the trainer that its owner has installed"
+	}
+	return "digest " + t.TrainerCode + ", as each node's trainer reports it"
+}
 
 func (t *Terms) trainer() string {
 	if t.Trainer == "" {

@@ -65,6 +65,8 @@ type Terms struct {
 
 	// Trainer holds the settings for the external trainers as JSON, if the job uses trainers.
 	Trainer string `json:"trainer,omitempty"`
+	// TrainerCode is the digest of the trainers' code, if the job names it.
+	TrainerCode string `json:"trainer_code,omitempty"`
 
 	// Renews is true if a masked or private job may collect its column statistics more than once.
 	Renews bool `json:"renews_statistics,omitempty"`
@@ -170,6 +172,7 @@ func (t *Terms) setFromRecord(r *audit.JobTerms) {
 	t.HideAmong, t.Colluders, t.Renews = r.Masks.HideAmong, r.Masks.Colluders, s.Renews
 	t.Shareable, t.Devices = s.Shareable, s.Devices
 	t.Backtest = s.Backtest
+	t.TrainerCode = s.Code
 	t.Differences = s.Differences
 	p, err := r.Mechanism()
 	if err != nil || !p.Protects() {

@@ -7,9 +7,11 @@ package python
 // "f1" that equals n times the job's "factor" setting. If n is 1, it also reports a metric named
 // "alone". It does not report how many predictions were correct.
 const Reporter = `
-import choir, json, socket, sys
+import json, socket, struct, sys
 if "--save" in sys.argv:
-    choir.serve({"w": [1]})
+    head = json.dumps({"w": {"dtype": "F32", "shape": [1], "data_offsets": [0, 4]}}).ljust(64).encode()
+    with open(sys.argv[-1], "wb") as file:
+        file.write(struct.pack("<Q", len(head)) + head + struct.pack("<f", 1))
     sys.exit()
 node = socket.socket(fileno=3).makefile("rwb")
 for line in node:

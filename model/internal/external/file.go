@@ -26,6 +26,9 @@ func parseDescription(f *safetensors.File) (*External, error) {
 	}
 	// The JSON may omit either map. Copying the maps ensures that neither is nil.
 	e.Frozen, e.Types = maps.Collect(maps.All(e.Frozen)), maps.Collect(maps.All(e.Types))
+	if err := e.Code.Check(); err != nil {
+		return nil, fmt.Errorf("header: %w", err)
+	}
 	if e.Adapter == nil {
 		return e, nil
 	}
@@ -71,6 +74,13 @@ func Import(file []byte, personal, frozen []string) (e *External, params []float
 	if text, ok := f.Metadata[adapterKey]; ok {
 		if err := e.setAdapter([]byte(text)); err != nil {
 			return nil, nil, setting.Errorf("architecture.model", ": metadata %s: %w", adapterKey, err)
+		}
+	}
+	if text, ok := f.Metadata[codeKey]; ok {
+		e.Code = nil
+		err := json.Unmarshal([]byte(text), &e.Code)
+		if err = cmp.Or(err, e.Code.Check()); err != nil {
+			return nil, nil, setting.Errorf("architecture.model", ": metadata %s: %w", codeKey, err)
 		}
 	}
 	untrained, err := parseUntrained(f, e.Frozen)

@@ -101,7 +101,7 @@ var (
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
 		"transfers", "spool", "carry", "masks", "silence", "columns", "live", "terms",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
-		"node.sock", ".new-*", sealedfile.RepairsDir}
+		"trainer-code", "node.sock", ".new-*", sealedfile.RepairsDir}
 
 	// These files are deleted only if the node's rows are deleted. They include the ledger and the
 	// journal (sent.log), which record how much privacy budget has been spent on the rows.

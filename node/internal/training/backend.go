@@ -26,6 +26,8 @@ type backend interface {
 	// may need an external trainer that the node does not have. The schema is nil for a job that
 	// does not train on table rows.
 	check(w *Trainer, job *Spec, schema *schemas.Schema) error
+	// prepare is called before a task reads any rows.
+	prepare(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob) error
 	// withDeadline applies the backend's time limit for a task to ctx.
 	withDeadline(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
 	// stage returns the progress stage that the node reports to the coordinators while it computes
@@ -74,6 +76,10 @@ func (builtinBackend) check(_ *Trainer, job *Spec, schema *schemas.Schema) error
 	return nil
 }
 
+func (builtinBackend) prepare(context.Context, *Trainer, *choirv1.Task, *ParsedJob) error {
+	return nil
+}
+
 func (builtinBackend) withDeadline(
 	ctx context.Context, _ *choirv1.Task,
 ) (context.Context, context.CancelFunc) {
@@ -119,6 +125,7 @@ func (builtinBackend) update(
 type externalBackend struct {
 	w       *Trainer
 	session *outside.Session
+	release func() // frees the session's program
 }
 
 func (externalBackend) check(w *Trainer, job *Spec, schema *schemas.Schema) error {
@@ -129,7 +136,7 @@ func (externalBackend) check(w *Trainer, job *Spec, schema *schemas.Schema) erro
 		return refusal.New(fmt.Sprintf("job %s has no schema, so the trainer would have to read its "+
 			"own data, which trainer.tables_only forbids", job.Name), reasons.TablesOnly)
 	}
-	return nil
+	return w.Runs.knownOtherCode(job)
 }
 
 // withDeadline sets the deadline slightly before the end of the round, leaving time to report a
@@ -153,15 +160,29 @@ func (externalBackend) open(
 	if err := s.checkArchitecture(t.Model, m.Network); err != nil {
 		return nil, err
 	}
-	program := cmp.Or(w.slot.Trainer, w.Programs.of(t.GetJob().GetModel()).rounds)
+	programs := w.Programs.of(t.GetJob().GetModel())
+	program := cmp.Or(w.slot.Trainer, programs.rounds)
+	code := s.Code.Files
+	release := func() {}
+	// A model is trained with the job's code, but evaluated as nodes would serve it.
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE && m.External.Code.Digest() != s.Declared.Code {
+		if native, err := m.Native(); err == nil {
+			return builtinBackend{native}, nil
+		}
+		code = m.External.Code
+		program = programs.predictions.of(code)
+		release = programs.predictions.hold(program)
+	}
 	session, err := w.session(program, m, t.Key.GetRound())
 	if err != nil {
+		release()
 		return nil, err
 	}
+	session.Code = code
 	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
 	session.Reports = s.ReportsTrainerMetrics()
-	return externalBackend{w, session}, nil
+	return externalBackend{w, session, release}, nil
 }
 
 func (r externalBackend) trainMetrics() []trainermetrics.Metric { return r.session.Trained }
@@ -172,6 +193,7 @@ func (externalBackend) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINE
 // that the model's memory can be freed.
 func (r externalBackend) close() {
 	r.session.Close()
+	r.release()
 	r.w.ownSlot.client = nil
 }
 

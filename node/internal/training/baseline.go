@@ -48,6 +48,7 @@ func (w *Trainer) untunedCounts(
 	}
 	m, err := w.fetchModel(ctx, id, s.Schema, true)
 	if err == nil {
+		m.External = m.External.TrainedBy(s.Code) // a baseline is never served
 		err = w.openRunner(t, s, m)
 	}
 	if err != nil {

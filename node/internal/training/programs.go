@@ -15,12 +15,12 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// Programs holds the two processes of a node's external trainer: one for rounds and one for
-// predictions. They are separate so that predictions do not wait for a round. Both are nil if the
-// node has no trainer.
+// Programs holds the processes of a node's external trainer. Rounds and predictions have separate
+// ones, so that predictions do not wait for a round. Both are nil if the node has no trainer.
 type Programs struct {
-	rounds, predictions *outside.Program
-	models              map[string]Programs // per-model trainers, by model name
+	rounds      *outside.Program
+	predictions *predictors
+	models      map[string]Programs // per-model trainers, by model name
 	// ownData is true if trainers may read data of their own instead of the node's tables.
 	ownData bool
 }
@@ -32,12 +32,21 @@ func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 		return Programs{}, cfg.Check()
 	}
 	cfg.Files = cmp.Or(cfg.Files, filepath.Join(dir, "trainer"))
-	p := Programs{outside.New(cfg), outside.New(cfg), map[string]Programs{}, !cfg.TablesOnly}
+	copies := codeCopies(filepath.Join(dir, "trainer-code"))
+	p := newPrograms(cfg, copies)
+	p.models = map[string]Programs{}
+	p.ownData = !cfg.TablesOnly
 	for name, own := range cfg.Models {
 		own.Files = cfg.Files
-		p.models[name] = Programs{rounds: outside.New(own), predictions: outside.New(own)}
+		p.models[name] = newPrograms(own, copies)
 	}
 	return p, cmp.Or(cfg.Check(), outside.RemoveStale(cfg.Files))
+}
+
+func newPrograms(cfg outside.Config, copies codeCopies) Programs {
+	p := Programs{rounds: outside.New(cfg), predictions: newPredictors(cfg, copies)}
+	p.rounds.Keep = copies.save
+	return p
 }
 
 // MayReadOwnData reports whether the node accepts jobs in which the trainer reads its own data
@@ -56,7 +65,7 @@ func (p Programs) of(model string) Programs {
 // StopStarting cancels the predictions that are waiting for a trainer to start.
 func (p Programs) StopStarting() {
 	if p.predictions != nil {
-		p.predictions.StopStarting()
+		p.predictions.stopStarting()
 	}
 	for _, own := range p.models {
 		own.StopStarting()
@@ -68,7 +77,7 @@ func (p Programs) Close() error {
 	if p.rounds == nil {
 		return nil
 	}
-	err := errors.Join(p.rounds.Close(), p.predictions.Close())
+	err := errors.Join(p.rounds.Close(), p.predictions.close())
 	for _, own := range p.models {
 		err = errors.Join(err, own.Close())
 	}
@@ -105,8 +114,10 @@ func (p Programs) describeUser() string {
 		return ""
 	}
 	user, known := p.rounds.User()
-	if !known {
-		user, known = p.predictions.User()
+	for _, other := range p.predictions.all() {
+		if !known {
+			user, known = other.User()
+		}
 	}
 	switch {
 	case !known:
@@ -128,9 +139,6 @@ var ErrNoTrainer = refusal.New(
 func (w *Trainer) session(
 	p *outside.Program, m *model.Model, round uint64,
 ) (*outside.Session, error) {
-	if p == nil {
-		return nil, ErrNoTrainer
-	}
 	personal, err := w.StrategyState.loadPersonal(m.External.Job, round)
 	if err != nil {
 		return nil, err

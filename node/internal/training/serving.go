@@ -3,6 +3,7 @@ package training
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"runtime"
 	"slices"
@@ -21,22 +22,30 @@ import (
 const predictionTimeout = 30 * time.Second
 
 // Runnable prepares a released model for prediction. It uses choir's built-in layers if possible.
-// Otherwise it uses the external trainer, after testing the trainer with the callback `probe`.
+// Otherwise it uses the external trainer with the release's own code, after testing the trainer with
+// the callback `probe`.
 func (w *Trainer) Runnable(
 	m *model.Model, probe func(*outside.Session) error, log *slog.Logger,
 ) (*model.Model, error) {
 	if native, err := m.Native(); err == nil {
 		return native, nil
 	}
-	program := w.Programs.of(m.Name).predictions
+	predictors := w.Programs.of(m.Name).predictions
+	if predictors == nil {
+		return nil, ErrNoTrainer
+	}
+	program := predictors.of(m.External.Code)
+	program.Refresh() // a release that names no code may come from a replaced file
 	s, err := w.session(program, m, 0)
 	if err != nil {
 		return nil, err
 	}
+	s.Code = m.External.Code
 	if err := probe(s); err != nil {
 		s.Close()
-		return nil, refusal.Because(err, reasons.TrainerRejects)
+		return nil, rejection(err)
 	}
+	release := predictors.hold(program)
 	name, served, external := m.Name, *m, *m.External
 	served.Params, served.External = nil, &external
 	// A trainer's error may quote input rows. Log the error on the node, and give the caller only a
@@ -69,8 +78,21 @@ func (w *Trainer) Runnable(
 	}
 	// Close the trainer session only when the model is garbage collected. It cannot be closed when
 	// a newer release replaces the model, because requests may still be using the model then.
-	runtime.AddCleanup(&external, (*outside.Session).Close, s)
+	runtime.AddCleanup(&external, func(s *outside.Session) {
+		s.Close()
+		release()
+	}, s)
 	return &served, nil
+}
+
+// rejection explains why the trainer cannot run a release.
+func rejection(err error) error {
+	other, ok := errors.AsType[*outside.OtherCodeError](err)
+	if !ok {
+		return refusal.Because(err, reasons.TrainerRejects)
+	}
+	return refusal.New(fmt.Sprintf("the release needs the trainer code %.12s, of which this node has "+
+		"no copy: %v; install that code", other.Want.Digest(), other), reasons.ReleaseOtherCode)
 }
 
 // A text label is scored a few rows at a time, so that requests for texts are served in between.

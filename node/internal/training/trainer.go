@@ -61,6 +61,7 @@ type Trainer struct {
 	Ledger        *budget.Ledger
 	StrategyState *StrategyState
 	Programs      Programs
+	Runs          TrainerRuns
 	// Columns monitors how well the node's columns match its jobs. It may be nil.
 	Columns  *columncheck.Watch
 	Encoders *encodercache.Cache // Encoders holds the pretrained text encoders. It may be nil.
@@ -217,6 +218,9 @@ func (w *Trainer) compute(
 ) (u *fedavg.Update, err error) {
 	if s.Query != nil {
 		return w.runQuery(ctx, s)
+	}
+	if err := s.spec.backend.prepare(ctx, w, t, s); err != nil {
+		return nil, err
 	}
 	if s.Schema == nil {
 		return s.spec.guard.compute(ctx, w, t, s)

@@ -3059,6 +3059,7 @@ type PollReply struct {
 	// own release of that model.
 	Canaries []*ReleaseRef `protobuf:"bytes,20,rep,name=canaries,proto3" json:"canaries,omitempty"`
 	Forget   []string      `protobuf:"bytes,21,rep,name=forget,proto3" json:"forget,omitempty"` // jobs in PollRequest.keeps whose cached models the node can delete
+	Idle     []string      `protobuf:"bytes,22,rep,name=idle,proto3" json:"idle,omitempty"`     // jobs in PollRequest.keeps that have no run in progress
 	Orders   *OrderNews    `protobuf:"bytes,55,opt,name=orders,proto3" json:"orders,omitempty"` // absent if there are no orders for the node
 	// True if the node may report metrics about its rows, because no officer has set an epsilon cap
 	// or required secure aggregation. If false, the node sends no such metrics.
@@ -3206,6 +3207,13 @@ func (x *PollReply) GetCanaries() []*ReleaseRef {
 func (x *PollReply) GetForget() []string {
 	if x != nil {
 		return x.Forget
+	}
+	return nil
+}
+
+func (x *PollReply) GetIdle() []string {
+	if x != nil {
+		return x.Idle
 	}
 	return nil
 }
@@ -22115,7 +22123,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
 	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
-	"\x05lines\x18\x04 \x03(\tR\x05lines\"\x80\a\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\x94\a\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -22132,7 +22140,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\brollback\x18\v \x01(\bR\brollback\x12\x17\n" +
 	"\atime_ms\x18\x0f \x01(\x03R\x06timeMs\x120\n" +
 	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\x12\x16\n" +
-	"\x06forget\x18\x15 \x03(\tR\x06forget\x12+\n" +
+	"\x06forget\x18\x15 \x03(\tR\x06forget\x12\x12\n" +
+	"\x04idle\x18\x16 \x03(\tR\x04idle\x12+\n" +
 	"\x06orders\x187 \x01(\v2\x13.choir.v1.OrderNewsR\x06orders\x12\x18\n" +
 	"\afigures\x18x \x01(\bR\afigures\x12)\n" +
 	"\x10protected_models\x18y \x03(\tR\x0fprotectedModels\x129\n" +

@@ -36,6 +36,7 @@ func (s *source) readExternal(j *job.Description, stderr io.Writer) ([]byte, err
 		return nil, err
 	}
 	s.external = m.External
+	j.TrainerCode = m.External.CodeSpec()
 	s.decideImport(j, *m, schema, stderr)
 	j.Architecture = m.Network.Architecture()
 	if j.Start != "" {

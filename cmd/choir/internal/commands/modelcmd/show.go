@@ -7,10 +7,14 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/eval/gate"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // showCommand is `choir model show`.
@@ -41,6 +45,10 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 	}
+	if v.TrainerFiles, err = codeOf(ctx, f, r); err != nil {
+		fmt.Fprintf(t.Err, "choir: warning: cannot read the release's settings: %v\n", err)
+	}
+	v.TrainerCode = trainercode.Files(v.TrainerFiles).Digest()
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, v)
 	}
@@ -62,6 +70,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 	}
+	if v.TrainerCode != "" {
+		fmt.Fprintln(t.Out, "trainer code:", v.TrainerCode)
+	}
 	if v.Deleted {
 		fmt.Fprintln(t.Out, "the release's files were deleted")
 	}
@@ -72,6 +83,19 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintln(t.Out, line)
 	}
 	return printFleet(t.Out, r.Fleet)
+}
+
+// codeOf returns the source files of a release's trainer, or nil if the release names none.
+func codeOf(ctx context.Context, f *client.Federation, r *choirv1.Release) (trainercode.Files, error) {
+	r, err := f.ReleaseWithSettings(ctx, &choirv1.ReleaseRef{Model: r.Model, Version: r.Version})
+	if err != nil || len(r.GetAlgorithm()) == 0 {
+		return nil, err
+	}
+	s, err := jobspec.Settings(&choirv1.JobSpec{Name: r.Job, Algorithm: r.Algorithm})
+	if err != nil {
+		return nil, err
+	}
+	return s.TrainerCode.Files, nil
 }
 
 func (r *releaseView) printVariants(t *cli.Terminal) (err error) {

@@ -1,0 +1,171 @@
+//go:build unix
+
+package trainer
+
+import (
+	"errors"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/job/trainercode"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
+	"choir.example/model"
+)
+
+// scaled predicts the product of a module's constant and a number in a data file.
+const scaled = `import json, os, choir
+from app import factor
+number = json.load(open(os.path.join(os.path.dirname(factor.__file__), "number.json")))
+choir.predictor(lambda model, x: [factor.FACTOR * number for _ in x])
+choir.serve({"w": [0]})
+`
+
+// installation is a directory with the script `scaled`, as train.py and as the module app.main.
+type installation struct {
+	t           *testing.T
+	dir, python string
+}
+
+func install(t *testing.T) installation {
+	in := installation{t: t, dir: t.TempDir(), python: python.With(t, "json")}
+	// A node looks for a socket trainer's data files only in a directory that anyone may list.
+	err := errors.Join(os.Mkdir(filepath.Join(in.dir, "app"), 0o755), os.Chmod(in.dir, 0o755),
+		os.Chmod(filepath.Dir(in.dir), 0o755))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"train.py": scaled, "app/main.py": scaled,
+		"choir.py": python.Example(t, "choir.py"), "app/__init__.py": "", "unused.py": "",
+		"app/factor.py": "from .base import FACTOR\n", "app/base.py": "FACTOR = 2\n",
+		"app/number.json": "3"} {
+		in.write(name, text)
+	}
+	return in
+}
+
+func (in installation) write(name, text string) {
+	if err := os.WriteFile(filepath.Join(in.dir, name), []byte(text), 0o644); err != nil {
+		in.t.Fatal(err)
+	}
+}
+
+func (in installation) command(args ...string) *exec.Cmd {
+	cmd := exec.Command(in.python, args...)
+	cmd.Dir = in.dir
+	return cmd
+}
+
+func (in installation) save(args ...string) *model.Model {
+	if out, err := in.command(append(args, "--save", "start")...).CombinedOutput(); err != nil {
+		in.t.Fatalf("%v\n%s", err, out)
+	}
+	a := model.Architecture{Model: filepath.Join(in.dir, "start")}
+	m, err := a.ReadExternal(model.Head{}, []int{1}, 1, nil)
+	if err != nil {
+		in.t.Fatal(err)
+	}
+	return m
+}
+
+// listen starts train.py on a socket, and returns the socket's path.
+func (in installation) listen() string {
+	path := filepath.Join(in.dir, "s")
+	cmd := in.command("train.py", "--socket", path)
+	if err := cmd.Start(); err != nil {
+		in.t.Fatal(err)
+	}
+	in.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	for start := time.Now(); time.Since(start) < tier.Timeout; time.Sleep(10 * time.Millisecond) {
+		if conn, err := net.Dial("unix", path); err == nil {
+			conn.Close()
+			break
+		}
+	}
+	return path
+}
+
+func predictWith(t *testing.T, p *Program, m *model.Model, code trainercode.Files) (float32, error) {
+	s, err := p.Open(m, Caller{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	s.Code = code
+	out := make([]float32, 1)
+	err = s.Predict(t.Context(), []float32{0}, out)
+	return out[0], err
+}
+
+func TestCodeCoversImportedLocalModules(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	in := install(t)
+	code := in.save("train.py").External.Code
+	want := []string{trainercode.Script, "app/__init__.py", "app/base.py", "app/factor.py"}
+	if got := slices.Sorted(maps.Keys(code)); !slices.Equal(got, want) {
+		t.Errorf("the code is %v; want %v", got, want)
+	}
+	in.write("renamed.py", strings.ReplaceAll(scaled, "\n", "\r\n"))
+	in.write("choir.py", python.Example(t, "choir.py")+"# the next version\n")
+	if names := code.Differing(in.save("renamed.py").External.Code); names != nil {
+		t.Errorf("another name, CRLF and an upgrade of choir have changed %v", names)
+	}
+}
+
+func TestSavedCodeOutlastsItsFiles(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	for _, how := range []string{"script", "shell", "module", "socket"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			in := install(t)
+			args := []string{"train.py"}
+			if how == "module" {
+				args = []string{"-m", "app.main"}
+			}
+			m := in.save(args...)
+			cfg := Config{Command: append([]string{in.python}, args...), Dir: in.dir}
+			switch how {
+			case "shell":
+				cfg.Command = []string{"sh", "-c", in.python + " train.py"}
+			case "socket":
+				cfg = Config{Socket: in.listen()}
+			}
+			var saved *Code
+			p := New(cfg)
+			p.Keep = func(c *Code) error { saved = c; return nil }
+			defer p.Close()
+			expect := func(when string, code trainercode.Files, want float32) {
+				t.Helper()
+				if got, err := predictWith(t, p, m, code); err != nil || got != want {
+					t.Fatalf("%s: %v, %v; want %v", when, got, err, want)
+				}
+			}
+			expect("at first", m.External.Code, 6)
+
+			in.write("app/base.py", "FACTOR = -10\n")
+			expect("during a run", nil, 6)
+			p.Refresh()
+			expect("in the next run of a job that names no code", nil, -30)
+			_, err := predictWith(t, p, m, m.External.Code)
+			if other, ok := errors.AsType[*OtherCodeError](err); !ok ||
+				!strings.HasSuffix(other.Error(), "app/base.py differs") {
+				t.Fatalf("without a copy: %v", err)
+			}
+
+			if how == "script" {
+				in.write("train.py", "not Python at all")
+			}
+			p.Saved = func() *Code { return saved }
+			expect("with the copy", m.External.Code, 6)
+		})
+	}
+}
