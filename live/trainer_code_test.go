@@ -68,6 +68,7 @@ func TestTrainerCodeChanges(t *testing.T) {
 	s.submitText("daily", keys+"every: 24h\n")
 	predicts(1, "0.88")
 	first := codeOf("1")
+	s.prints("job show daily -o json", `"trainer_code":"`+first)
 
 	// Both rounds share a process, which ends after the run.
 	pids := strings.Fields(read(t, s.path("n1.pids")))

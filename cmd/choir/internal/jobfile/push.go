@@ -57,6 +57,9 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	}
 	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
 	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(true)
+	if e := p.Model.External; e != nil {
+		j.TrainerCode = e.CodeSpec()
+	}
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	// The secure aggregation settings are hashed into the job name. A push with secure aggregation
 	// therefore creates a new job, even if the same model was already pushed without it.
