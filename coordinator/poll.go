@@ -375,7 +375,8 @@ func (c nodesService) addresses(s *state.State, task *choirv1.Task) []*choirv1.U
 // idleJobs returns those of a node's jobs that have no run in progress.
 func idleJobs(s *state.State, jobs []string) (idle []string) {
 	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
-		if j := s.Jobs[name]; j.Ended() || j.State == state.JobPaused || j.Shown() == state.JobResting {
+		j := s.Jobs[name]
+		if j.Ended() || j.State == state.JobPaused || j.Shown() == state.JobResting {
 			idle = append(idle, name)
 		}
 	}

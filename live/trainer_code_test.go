@@ -39,7 +39,9 @@ func TestTrainerCodeChanges(t *testing.T) {
 	t.Parallel()
 	s, _ := withTrainer(t, 1, 0, "json", counting)
 	install := func(sign string) { write(t, s.path("sign.py"), "SIGN = "+sign+"\n") }
-	save := func() { must(t, s.dir, python.With(t, "json"), "train.py", "--save", "start.safetensors") }
+	save := func() {
+		must(t, s.dir, python.With(t, "json"), "train.py", "--save", "start.safetensors")
+	}
 	start := func(node string, seed int) {
 		write(t, s.path(node+".yaml"), fmt.Sprintf("name: %[1]s\ndir: %[1]s\nhttp: 127.0.0.1:%s\n"+
 			"health: 127.0.0.1:%s\npoll: 1s\ntrainer: {command: [%s, train.py]}\n",
@@ -63,8 +65,8 @@ func TestTrainerCodeChanges(t *testing.T) {
 	save()
 	write(t, s.path("train.py"), strings.ReplaceAll(counting, "\n", "\r\n"))
 	start("n1", 1)
-	keys := external + "schema: shop.yaml\nrounds: 2\nminimum_cohort: 1\ncompression: {codec: none}\n" +
-		"release: last\n"
+	keys := external + "schema: shop.yaml\nrounds: 2\nminimum_cohort: 1\n" +
+		"compression: {codec: none}\nrelease: last\n"
 	s.submitText("daily", keys+"every: 24h\n")
 	predicts(1, "0.88")
 	first := codeOf("1")
@@ -86,7 +88,8 @@ func TestTrainerCodeChanges(t *testing.T) {
 	install("-1.0")
 	s.submitText("stale", keys)
 	s.until(tier.Timeout, "sign.py differs; install", "node", "status", "--config", "n1.yaml")
-	if out := s.until(tier.Timeout, "other code", "job", "show", "stale"); strings.Contains(out, "sign.py") {
+	out := s.until(tier.Timeout, "other code", "job", "show", "stale")
+	if strings.Contains(out, "sign.py") {
 		t.Errorf("the operator sees the node's files:\n%s", out)
 	}
 	s.choir("job", "stop", "stale")

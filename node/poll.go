@@ -26,9 +26,9 @@ func (n *Node) pollRequest(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	return req
 }
 
-// jobsWithState returns the names of the jobs for which the node keeps cached models, text encoders,
-// column monitoring data or a training process. The node lists these jobs in each poll, and the
-// reply names those whose data can be dropped.
+// jobsWithState returns the names of the jobs for which the node keeps cached models, text
+// encoders, column monitoring data or a training process. The node lists these jobs in each poll,
+// and the reply names those whose data can be dropped.
 func (n *Node) jobsWithState() []string {
 	jobs := slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs(),
 		n.trainer.Runs.Jobs())

@@ -92,7 +92,8 @@ func codeChange(was, now trainercode.Files) string {
 	if names == nil {
 		return ""
 	}
-	how := fmt.Sprintf("from %.12s to %.12s", cmp.Or(was.Digest(), "none"), cmp.Or(now.Digest(), "none"))
+	how := fmt.Sprintf("from %.12s to %.12s", cmp.Or(was.Digest(), "none"),
+		cmp.Or(now.Digest(), "none"))
 	if at := slices.Index(names, trainercode.Script); at >= 0 {
 		names[at] = "the script"
 	}

@@ -201,7 +201,7 @@ func (rs *Rounds) checkNewCode(ctx context.Context, j *state.Job, was, now *Pars
 	case err != nil || m.External == nil:
 		return err
 	case now.Code.Tensors != "" && now.Code.Tensors != m.External.TensorsDigest():
-		return errors.New("the new trainer code has other tensors, so the job's weights do not fit; " +
+		return errors.New("the new trainer code has other tensors, so the weights do not fit; " +
 			newJobHint + " and the same model name")
 	}
 	return now.checkImported(m)

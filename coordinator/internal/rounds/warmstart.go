@@ -175,8 +175,8 @@ func (p *ParsedJob) checkImported(first *model.Model) error {
 	m := *first
 	m.Schema = p.Schema
 	if e := m.External; e != nil && e.TrainedBy(p.Code).GraphDigest() != e.GraphDigest() {
-		return errors.New("the job's trainer code has other layers or another ONNX graph; submit a " +
-			"new job that starts from a file with these weights")
+		return errors.New("the job's trainer code has other layers or another ONNX graph; " +
+			"submit a new job that starts from a file with these weights")
 	}
 	if _, err := m.Native(); err != nil {
 		return fmt.Errorf("the job requests variants, but %w; submit the job with the same version of "+

@@ -93,7 +93,7 @@ func (p *Program) CheckCode(ctx context.Context, who Caller, want trainercode.Fi
 	return p.do(ctx, who, want, func(*process) error { return nil })
 }
 
-// Refresh makes the next request restart the trainer if its files may have changed since it started.
+// Refresh makes the next request restart the trainer if its files may have changed.
 func (p *Program) Refresh() { p.refresh.Store(true) }
 
 // isOutdated reports whether the next request needs another process than c. A process that has just
@@ -113,8 +113,8 @@ func (p *Program) isOutdated(c *process, want trainercode.Files) bool {
 	return refresh && !maps.Equal(c.installed, p.Installed())
 }
 
-// Installed returns the digests of the scripts and modules that the trainer's command names, without
-// starting it. They show when an owner has replaced a file. A trainer on a socket has none.
+// Installed returns the digests of the scripts and modules that the command names, without starting
+// it. They show when an owner has replaced a file. A trainer on a socket has none.
 func (p *Program) Installed() map[string]string {
 	const maxScriptBytes = 1 << 20 // an argument may also name a base model or a data set
 	words := slices.DeleteFunc(slices.Clone(p.cfg.Command), func(word string) bool {

@@ -92,7 +92,9 @@ func (in installation) listen() string {
 	return path
 }
 
-func predictWith(t *testing.T, p *Program, m *model.Model, code trainercode.Files) (float32, error) {
+func predictWith(
+	t *testing.T, p *Program, m *model.Model, code trainercode.Files,
+) (float32, error) {
 	s, err := p.Open(m, Caller{})
 	if err != nil {
 		t.Fatal(err)

@@ -51,7 +51,8 @@ func (p *Program) start(ctx context.Context) (_ *process, err error) {
 		c.cmd = exec.Command(command[0], command[1:]...)
 		c.cmd.Dir, c.cmd.Env = p.cfg.Dir, append(os.Environ(), p.cfg.Env...)
 		if c.conn, pipe, err = spawn(c.cmd); err != nil {
-			return nil, errors.Join(fmt.Errorf("start the command: %w", err), os.RemoveAll(c.copyDir))
+			err = fmt.Errorf("start the command: %w", err)
+			return nil, errors.Join(err, os.RemoveAll(c.copyDir))
 		}
 	} else {
 		if c.conn, err = (&net.Dialer{}).DialContext(ctx, "unix", p.cfg.Socket); err != nil {

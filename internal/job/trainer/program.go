@@ -100,7 +100,7 @@ type Program struct {
 	// If Output is set, it receives the process's standard output and standard error as they
 	// arrive, and an Error includes more of their last lines. Its write errors are ignored.
 	Output io.Writer
-	// Keep and Saved are used only by nodes. Keep saves the trainer's code once a request has needed
+	// Keep and Saved are used only by nodes. Keep saves the code once a request has needed
 	// it. Saved returns a copy for a new process to run instead of the installed code, or nil.
 	Keep  func(*Code) error
 	Saved func() *Code

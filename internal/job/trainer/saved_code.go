@@ -23,8 +23,8 @@ func (p *Program) savedCode() *Code {
 	return p.Saved()
 }
 
-// commandFor returns the command for a new process. It does not depend on the installed script, which
-// may be broken or missing, if it can name the process's saved copy instead.
+// commandFor returns the command for a new process. If possible, it names the saved copy instead
+// of the installed script, which may be broken or missing.
 func (p *Program) commandFor(c *process) ([]string, error) {
 	command := slices.Clone(p.cfg.Command)
 	if c.saved == nil || filepath.Dir(c.saved.Script) != "." {
@@ -57,7 +57,7 @@ func (p *Program) switchToSaved(ctx context.Context, c *process) (bool, error) {
 	return err == nil, err
 }
 
-// unpack writes a process's saved copy into c.copyDir, with links to the other files in `installed`.
+// unpack writes the saved copy into c.copyDir, with links to the other files in `installed`.
 func (p *Program) unpack(c *process, installed string) (err error) {
 	if c.copyDir, err = p.newPath(".code"); err != nil {
 		return err

@@ -102,12 +102,12 @@ func TestStartOutlastsARequest(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 64 { // a cancelled request is picked up only at random
-		_ = p.do(ended, Caller{}, nil)
+		_ = p.do(ended, Caller{}, nil, nil)
 	}
 	first := p.process
 	stopping, _ := opened(t, p.cfg, model.Architecture{Model: start})
 	go stopping.StopStarting()
-	if err := stopping.do(t.Context(), Caller{}, nil); !errors.Is(err, ErrNotStarted) {
+	if err := stopping.do(t.Context(), Caller{}, nil, nil); !errors.Is(err, ErrNotStarted) {
 		t.Error(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {

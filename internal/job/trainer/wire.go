@@ -35,7 +35,7 @@ type request struct {
 	Protocol int     `json:"protocol,omitempty"`
 	Log      string  `json:"log,omitempty"`
 	Deadline float64 `json:"deadline,omitempty"`
-	Code     bool    `json:"code,omitempty"` // asks the reply to hello to describe the trainer's code
+	Code     bool    `json:"code,omitempty"` // asks for a Code in the reply to hello
 	Dir      string  `json:"dir,omitempty"`
 	Script   string  `json:"script,omitempty"`
 	Caller

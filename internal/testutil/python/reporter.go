@@ -9,7 +9,8 @@ package python
 const Reporter = `
 import json, socket, struct, sys
 if "--save" in sys.argv:
-    head = json.dumps({"w": {"dtype": "F32", "shape": [1], "data_offsets": [0, 4]}}).ljust(64).encode()
+    head = json.dumps({"w": {"dtype": "F32", "shape": [1], "data_offsets": [0, 4]}}).encode()
+    head = head.ljust(64)
     with open(sys.argv[-1], "wb") as file:
         file.write(struct.pack("<Q", len(head)) + head + struct.pack("<f", 1))
     sys.exit()

@@ -19,7 +19,7 @@ func (e *External) CodeSpec() trainercode.Spec {
 	return trainercode.Spec{Files: e.Code, Tensors: e.TensorsDigest(), Graph: e.GraphDigest()}
 }
 
-// TensorsDigest identifies the names, shapes and roles of the model's tensors, without their values.
+// TensorsDigest identifies the names, shapes and roles of the tensors, without their values.
 func (e *External) TensorsDigest() string {
 	shapes := map[string]string{}
 	for _, t := range e.trained {

@@ -43,7 +43,7 @@ type External struct {
 	// Adapter is a JSON object that describes a peft adapter, or nil. Its key "config" holds peft's
 	// adapter_config.json, and "files" the SHA-256 of each file of the base model and its tokeniser.
 	Adapter json.RawMessage `json:"adapter,omitempty"`
-	// Code lists the source files of the trainer that made the model. It is empty if they are unknown.
+	// Code lists the source files of the trainer that made the model, if they are known.
 	Code trainercode.Files `json:"code,omitempty"`
 
 	// Predict requests predictions from the trainer. A node sets it for a model that it serves.

@@ -165,7 +165,8 @@ func (externalBackend) open(
 	code := s.Code.Files
 	release := func() {}
 	// A model is trained with the job's code, but evaluated as nodes would serve it.
-	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE && m.External.Code.Digest() != s.Declared.Code {
+	evaluates := t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
+	if evaluates && m.External.Code.Digest() != s.Declared.Code {
 		if native, err := m.Native(); err == nil {
 			return builtinBackend{native}, nil
 		}

@@ -22,8 +22,8 @@ import (
 // file was replaced. It cannot see the files of a trainer on a socket.
 const recheckCode = 5 * time.Minute
 
-// TrainerRuns tracks the runs of jobs in which the node's trainer takes part. The zero value is ready
-// to use, and it is safe for concurrent use.
+// TrainerRuns tracks the runs of jobs in which the node's trainer takes part. The zero value is
+// ready to use, and it is safe for concurrent use.
 type TrainerRuns struct {
 	mu    sync.Mutex
 	byJob map[string]trainerRun
@@ -46,8 +46,8 @@ func (r trainerRun) hasOtherCode() bool {
 }
 
 func (r trainerRun) describe(job string) string {
-	return fmt.Sprintf("job %s needs the trainer code %.12s, but %v", job, r.otherCode.Want.Digest(),
-		r.otherCode)
+	return fmt.Sprintf("job %s needs the trainer code %.12s, but %v", job,
+		r.otherCode.Want.Digest(), r.otherCode)
 }
 
 // refusal names the files only to the node's owner.
@@ -97,8 +97,8 @@ func (rs *TrainerRuns) Alerts() (all []alerts.Alert) {
 	for job, r := range rs.all() {
 		if r.hasOtherCode() {
 			a := alerts.Alert{Code: overview.Excluded, Model: r.model, Text: r.describe(job)}
-			all = append(all, a.WithFix("install the job's code on this machine; or, to adopt this "+
-				"code, an operator saves the initial model with it and runs ",
+			all = append(all, a.WithFix("install the job's code on this machine; or, to adopt "+
+				"this code, an operator saves the initial model with it and runs ",
 				advice.Choir("job update JOB FILE", job)))
 		}
 	}

@@ -22,7 +22,7 @@ import (
 const predictionTimeout = 30 * time.Second
 
 // Runnable prepares a released model for prediction. It uses choir's built-in layers if possible.
-// Otherwise it uses the external trainer with the release's own code, after testing the trainer with
+// Otherwise it uses the external trainer with the release's own code, after testing it with
 // the callback `probe`.
 func (w *Trainer) Runnable(
 	m *model.Model, probe func(*outside.Session) error, log *slog.Logger,
@@ -91,8 +91,8 @@ func rejection(err error) error {
 	if !ok {
 		return refusal.Because(err, reasons.TrainerRejects)
 	}
-	return refusal.New(fmt.Sprintf("the release needs the trainer code %.12s, of which this node has "+
-		"no copy: %v; install that code", other.Want.Digest(), other), reasons.ReleaseOtherCode)
+	return refusal.New(fmt.Sprintf("the release needs the trainer code %.12s, of which this "+
+		"node has no copy: %v; install that code", other.Want.Digest(), other), reasons.ReleaseOtherCode)
 }
 
 // A text label is scored a few rows at a time, so that requests for texts are served in between.

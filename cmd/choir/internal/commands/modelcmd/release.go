@@ -45,8 +45,8 @@ type releaseView struct {
 	NewestRows bool   `json:"newest_rows,omitempty"`
 	Basis      string `json:"basis,omitempty"`
 
-	// TrainerCode is the digest of the code that trained an external model, and TrainerFiles has the
-	// digest of each of its files. Only choir model show sets them.
+	// TrainerCode is the digest of the code that trained an external model. TrainerFiles has
+	// the digest of each of its files. Only choir model show sets them.
 	TrainerCode  string            `json:"trainer_code,omitempty"`
 	TrainerFiles map[string]string `json:"trainer_files,omitempty"`
 

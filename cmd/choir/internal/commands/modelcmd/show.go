@@ -86,7 +86,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // codeOf returns the source files of a release's trainer, or nil if the release names none.
-func codeOf(ctx context.Context, f *client.Federation, r *choirv1.Release) (trainercode.Files, error) {
+func codeOf(
+	ctx context.Context, f *client.Federation, r *choirv1.Release,
+) (trainercode.Files, error) {
 	r, err := f.ReleaseWithSettings(ctx, &choirv1.ReleaseRef{Model: r.Model, Version: r.Version})
 	if err != nil || len(r.GetAlgorithm()) == 0 {
 		return nil, err
