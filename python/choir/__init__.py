@@ -416,12 +416,12 @@ def _encode(tensors, about=None, ties=(), frozen=(), adapter=None, code=None):
 class _Code:
     """The script, and the modules beside it that its import statements name. choir is a library."""
 
-    def __init__(self, path):
-        self._path = os.path.realpath(path)
-        self._beside = self.dir = os.path.dirname(self._path)
-        while os.path.isfile(os.path.join(self.dir, "__init__.py")) and self.dir != os.path.dirname(self.dir):
-            self.dir = os.path.dirname(self.dir)  # the script is in a package
-        self.script = self._name(self._path)
+    def __init__(self, path, folder):
+        self._path = path
+        self._beside = os.path.dirname(path)
+        self.dir = folder  # the script's own, or the one that holds its package
+        self.script = self._name(path)
+        self.imported = set()  # top-level names
         self.sources = {}
         self._add("__main__", self._path)
 
@@ -461,6 +461,7 @@ class _Code:
                         self._add_module(self.dir, package[:len(package) - node.level + 1] + parts)
 
     def _add_absolute(self, parts):
+        self.imported.add(parts[0])
         installed = os.path.basename(self.dir) in ("site-packages", "dist-packages")
         if parts[0] != "choir" and (not installed or parts[0] == self.script.split("/")[0]):
             self._add_module(self.dir, parts)
@@ -479,9 +480,19 @@ def _read_code():
     """Returns the code on disk, or None for a notebook, python -c and choir's own trainers."""
     main = sys.modules["__main__"]
     path = getattr(main, "__file__", None)
-    if not path or not os.path.isfile(path) or getattr(main, "__package__", None) == "choir":
+    package = getattr(main, "__package__", None)
+    if not path or not os.path.isfile(path) or package == "choir":
         return None
-    return _Code(path)
+    path = os.path.realpath(path)
+    folder = os.path.dirname(path)
+    if package:  # python -m
+        return _Code(path, os.path.normpath(folder + "/.." * len(package.split("."))))
+    code = _Code(path, folder)
+    while os.path.isfile(os.path.join(folder, "__init__.py")) and os.path.basename(folder):
+        folder, name = os.path.split(folder)
+        if name in code.imported:  # the script imports its own package, as Flower's apps do
+            return _Code(path, folder)
+    return code
 
 
 _code = functools.cache(_read_code)  # the code that this process runs

@@ -60,6 +60,7 @@ func (in installation) write(name, text string) {
 func (in installation) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(in.python, args...)
 	cmd.Dir = in.dir
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+in.dir)
 	return cmd
 }
 
@@ -115,6 +116,12 @@ func TestCodeCoversImportedLocalModules(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(code)); !slices.Equal(got, want) {
 		t.Errorf("the code is %v; want %v", got, want)
 	}
+	for _, args := range [][]string{{"-m", "app.main"}, {"app/main.py"}} {
+		if names := code.Differing(in.save(args...).External.Code); names != nil {
+			t.Errorf("%v: the same code in a package differs in %v", args, names)
+		}
+	}
+	in.write("__init__.py", "") // the name of this directory must not matter
 	in.write("renamed.py", strings.ReplaceAll(scaled, "\n", "\r\n"))
 	in.write("choir.py", python.Example(t, "choir.py")+"# the next version\n")
 	if names := code.Differing(in.save("renamed.py").External.Code); names != nil {
