@@ -49,5 +49,5 @@ choir.serve({"w": [1]})`
 	}
 	defer n.Trainer.Programs.Close()
 	n.Trainer.Programs = fedtest.Must(training.OpenPrograms(outside.Config{Command: wrong}, dir))
-	nodetest.WantError(t, n.loadRelease(n.releasePath("toy")), "only the trainer has tensor v")
+	nodetest.WantError(t, n.loadRelease(n.releasePath("toy")), "train.py differs")
 }

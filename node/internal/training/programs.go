@@ -32,18 +32,24 @@ func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 		return Programs{}, cfg.Check()
 	}
 	cfg.Files = cmp.Or(cfg.Files, filepath.Join(dir, "trainer"))
-	copies := codeCopies(filepath.Join(dir, "trainer-code"))
+	copies := filepath.Join(dir, "trainer-code")
 	p := newPrograms(cfg, copies)
 	p.models = map[string]Programs{}
 	p.ownData = !cfg.TablesOnly
 	for name, own := range cfg.Models {
 		own.Files = cfg.Files
-		p.models[name] = newPrograms(own, copies)
+		p.models[name] = newPrograms(own, filepath.Join(copies, fmt.Sprintf("model-%x", name)))
 	}
 	return p, cmp.Or(cfg.Check(), outside.RemoveStale(cfg.Files))
 }
 
-func newPrograms(cfg outside.Config, copies codeCopies) Programs {
+// newPrograms returns the programs of one trainer, which saves its code in dir. A trainer never
+// runs another's copies, and those of a trainer on a socket never run as the node's user.
+func newPrograms(cfg outside.Config, dir string) Programs {
+	copies := codeCopies(dir)
+	if cfg.Socket != "" {
+		copies = codeCopies(filepath.Join(dir, "socket"))
+	}
 	p := Programs{rounds: outside.New(cfg), predictions: newPredictors(cfg, copies)}
 	p.rounds.Keep = copies.save
 	return p
