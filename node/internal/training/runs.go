@@ -11,7 +11,6 @@ import (
 
 	"choir.example/internal/alerts"
 	outside "choir.example/internal/job/trainer"
-	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
 	"choir.example/node/internal/refusal"
@@ -97,9 +96,8 @@ func (rs *TrainerRuns) Alerts() (all []alerts.Alert) {
 	for job, r := range rs.all() {
 		if r.hasOtherCode() {
 			a := alerts.Alert{Code: overview.Excluded, Model: r.model, Text: r.describe(job)}
-			all = append(all, a.WithFix("install the job's code on this machine; or, to adopt "+
-				"this code, an operator saves the initial model with it and runs ",
-				advice.Choir("job update JOB FILE", job)))
+			all = append(all, a.WithFix("install the job's code on this machine; or have an "+
+				"operator save the initial model with this code, and update or replace the job"))
 		}
 	}
 	return all
