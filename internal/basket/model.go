@@ -64,14 +64,6 @@ func (m Model) allCustomers() (sum float64) {
 	return sum
 }
 
-// allShares returns the sum of the items' popularity.
-func (m Model) allShares() (sum float64) {
-	for _, share := range m.popularity {
-		sum += float64(share)
-	}
-	return sum
-}
-
 // frequent returns the items for which all pairs are counted, most frequent first.
 func (m Model) frequent() (items []int32) {
 	for item, n := range m.customers {

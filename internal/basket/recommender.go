@@ -41,9 +41,8 @@ func NewRecommender(m Model, l *Log, o Options) *Recommender {
 		weights, o.Repeats = itemWeights(), false
 	}
 	r := &Recommender{Options: o, Log: l, choice: choice{weights: weights},
-		signals: signals{items: l.Items, customerScale: inverse(m.allCustomers()),
-			allShares: m.allShares()},
-		served: &shelves{model: m, assortment: newAssortment(l.Items, nil), recent: &l.recent}}
+		signals: signals{items: l.Items, customerScale: inverse(m.allCustomers())},
+		served:  &shelves{model: m, assortment: newAssortment(l.Items, nil), recent: &l.recent}}
 	if l.events != nil {
 		r.events = &eventSignals{signals: &r.signals, log: l.events, chosen: map[int32]support{}}
 		r.fitted = chooseForEvents(nil, -1, false, true)
@@ -123,8 +122,7 @@ type Query struct {
 func (l *Log) Knows(customer float64) bool { return l.receipts || len(l.history(customer)) > 0 }
 
 // Recommend returns up to q.K items, best first, and their shares of the scores. The total covers
-// all items that q.Exclude, q.Candidates and the customer's history leave, even if they are
-// filtered out or unavailable. See Recommender.Name for the items' names.
+// all eligible items, even those that fail q.Filter. See Recommender.Name for the items' names.
 func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 	s := &r.signals
 	r.score(&q)

@@ -69,16 +69,25 @@ func (s *signals) exclude(items ...int32) {
 	}
 }
 
-// total returns the sum of the scores of all items that are not excluded. It includes the
-// popularity of items that may not be shown, because no request could afford to find those.
+// total returns the sum of the scores of all eligible items, whatever the request's filter.
 func (s *signals) total() float64 {
-	total := s.blend.local*s.recent.total + float64(s.blend.shared)*s.allShares
+	total := s.blend.local*s.offered.sum.local + float64(s.blend.shared)*s.offered.sum.shared
 	for i := range s.candidates.list {
-		if c := &s.candidates.list[i]; c.visible {
-			total += float64(max(c.score, 0)) - float64(s.blend.of(c.local, c.shared))
+		c := &s.candidates.list[i]
+		total += s.eligibleScore(c)
+		if s.offered.has(c.item) {
+			total -= float64(s.blend.of(c.local, c.shared))
 		}
 	}
 	return total
+}
+
+// eligibleScore returns 0 for an item that is excluded or unavailable.
+func (s *signals) eligibleScore(c *candidate) float64 {
+	if !s.assortment.index.Available(s.assortment.slot(c.item)) {
+		return 0
+	}
+	return float64(max(c.score, 0))
 }
 
 // top returns the k available items with the highest scores, as if it had scored all items of the
@@ -102,7 +111,7 @@ func (s *signals) topOf(k int, items []int32) (best []int32, total float64) {
 	for _, item := range items {
 		c := s.scored(item)
 		s.offer(c)
-		total += float64(max(c.score, 0))
+		total += s.eligibleScore(c)
 		c.score = excluded // the list may repeat it
 	}
 	return s.best.items, total

@@ -113,9 +113,8 @@ func scoreAll(r *Recommender, q Query, p products, conditions []catalogue.Condit
 		if q.Candidates != nil && !slices.Contains(q.Candidates, c.item) {
 			continue
 		}
-		total += float64(max(c.score, 0))
-		if !c.visible && q.Candidates == nil {
-			total += float64(s.blend.of(c.local, c.shared))
+		if p.passes(r.Name(c.item), nil) {
+			total += float64(max(c.score, 0))
 		}
 		if c.score != excluded && p.passes(r.Name(c.item), conditions) {
 			all = append(all, c)

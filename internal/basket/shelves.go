@@ -18,6 +18,7 @@ type shelves struct {
 
 	all      *shelf // nil if all shelves must be built again
 	byValue  map[catalogue.Value]*shelf
+	offered  offered
 	read     journal.Position // of recent.changes
 	scalings int              // of `recent`, when the bounds were computed
 }
@@ -42,6 +43,7 @@ func (s *shelves) update() {
 		s.build()
 	case s.scalings != s.recent.scalings:
 		s.all.build()
+		s.countAll()
 		for _, f := range s.byValue {
 			f.build()
 		}
@@ -55,6 +57,7 @@ func (s *shelves) build() {
 		all[i] = int32(i)
 	}
 	s.all = newShelf(s, all[max(s.assortment.items.first, 1):])
+	s.countAll()
 	s.byValue = map[catalogue.Value]*shelf{}
 	for v := range catalogue.Value(s.assortment.index.ValueCount()) {
 		if len(s.assortment.index.With(v+1)) >= minKeptShelf {
@@ -70,6 +73,7 @@ func (s *shelves) updateItem(item int32) {
 		return
 	}
 	s.all.update(item)
+	s.count(item)
 	s.assortment.index.Values(s.assortment.slot(item), func(v catalogue.Value) {
 		if f := s.byValue[v]; f != nil {
 			f.update(item)

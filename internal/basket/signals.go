@@ -33,7 +33,6 @@ type signals struct {
 	personal bool
 	// customerScale converts model.customers to shares.
 	customerScale float64
-	allShares     float64 // the sum of model.popularity
 	filter        catalogue.Matcher
 
 	candidates   candidates
