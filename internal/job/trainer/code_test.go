@@ -178,3 +178,70 @@ func TestSavedCodeOutlastsItsFiles(t *testing.T) {
 		})
 	}
 }
+
+// Each trainer predicts 6, and its saved copy still does after the owner has changed the code.
+func TestSavedCodeRunsWhereItWasInstalled(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	const serve = `
+import choir, net
+choir.predictor(lambda model, x: [net.FACTOR * NUMBER for _ in x])
+choir.serve({"w": [0]})
+`
+	const fromParent = `import pathlib
+NUMBER = int((pathlib.Path(__file__).parent.parent / "number").read_text())`
+	type files = map[string]string // an empty text removes a file
+	for name, c := range map[string]struct {
+		dir           string
+		args          []string
+		before, after files
+	}{
+		"with data in the parent directory": {"src", []string{"train.py"},
+			files{"train.py": fromParent + serve, "../number": "3"},
+			files{"net.py": "FACTOR = 0"}},
+		"among libraries": {"site-packages", []string{"-m", "app.main"},
+			files{"app/main.py": "NUMBER = 3" + serve},
+			files{"app/main.py": "NUMBER = 100" + serve}},
+		"after a module became a package": {"src", []string{"train.py"},
+			files{"train.py": "NUMBER = 3" + serve},
+			files{"net.py": "", "net/__init__.py": "FACTOR = 0"}},
+		"after a package became a module": {"src", []string{"train.py"},
+			files{"train.py": "from parts import NUMBER" + serve, "parts/__init__.py": "NUMBER = 3"},
+			files{"parts/__init__.py": "", "parts.py": "NUMBER = 0"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := installation{t, filepath.Join(t.TempDir(), "home", c.dir), python.With(t, "json")}
+			in.update(files{"choir.py": python.Example(t, "choir.py"), "net.py": "FACTOR = 2"})
+			in.update(c.before)
+			m := in.save(c.args...)
+			var saved *Code
+			p := New(Config{Command: append([]string{in.python}, c.args...), Dir: in.dir})
+			p.Keep = func(c *Code) error { saved = c; return nil }
+			p.Saved = func() *Code { return saved }
+			defer p.Close()
+			if err := p.CheckCode(t.Context(), Caller{}, m.External.Code); err != nil {
+				t.Fatal(err)
+			}
+			p.Stop()
+			in.update(c.after)
+			if got, err := predictWith(t, p, m, m.External.Code); err != nil || got != 6 {
+				t.Errorf("the copy predicts %v, %v; want 6", got, err)
+			}
+		})
+	}
+}
+
+// update writes files, and removes those whose text is empty.
+func (in installation) update(files map[string]string) {
+	for name, text := range files {
+		path := filepath.Join(in.dir, name)
+		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path))
+		if err != nil {
+			in.t.Fatal(err)
+		}
+		if text != "" {
+			in.write(name, text)
+		}
+	}
+}

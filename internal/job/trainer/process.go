@@ -33,7 +33,7 @@ type process struct {
 	kept      bool              // Program.Keep has saved that code
 	installed map[string]string // the result of Program.Installed before the process started
 	saved     *Code             // the copy that the process should run; may be nil
-	copyDir   string            // where that copy is unpacked; empty if it is not
+	copyDir   string            // holds the unpacked copy; empty if there is none
 }
 
 // start starts the command, or connects to the socket.

@@ -8,12 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
-// A saved copy of a trainer's code runs in a temporary directory. That directory also has a link to
-// every other file of the installed trainer's directory, so that the code finds choir.py and its
-// data. The command starts the copy directly if it names the same script. Otherwise the installed
-// trainer starts, and is told to replace itself with the copy.
+// A saved copy of a trainer's code runs in a temporary mirror of the installed trainer's directory
+// and of the two directories above it. The mirror has a link to every other file, so that the code
+// finds choir.py and its data. The command starts the copy directly if it names the same script.
+// Otherwise the installed trainer starts, and is told to replace itself with the copy.
 
 // savedCode returns the copy that a new process should run, or nil.
 func (p *Program) savedCode() *Code {
@@ -38,8 +39,8 @@ func (p *Program) commandFor(c *process) ([]string, error) {
 	if at < 0 {
 		return command, nil
 	}
-	err := p.unpack(c, c.saved.Dir)
-	command[1+at] = filepath.Join(c.copyDir, c.saved.Script)
+	dir, err := p.unpack(c, c.saved.Dir)
+	command[1+at] = filepath.Join(dir, c.saved.Script)
 	return command, err
 }
 
@@ -50,21 +51,28 @@ func (p *Program) switchToSaved(ctx context.Context, c *process) (bool, error) {
 		c.code.check(c.saved.Files) == nil {
 		return false, nil
 	}
-	if err := p.unpack(c, c.code.Dir); err != nil {
+	dir, err := p.unpack(c, c.code.Dir)
+	if err != nil {
 		return false, err
 	}
-	_, err := c.roundTrip(ctx, &request{Do: "switch", Dir: c.copyDir, Script: c.saved.Script}, nil)
+	_, err = c.roundTrip(ctx, &request{Do: "switch", Dir: dir, Script: c.saved.Script}, nil)
 	return err == nil, err
 }
 
-// unpack writes the saved copy into c.copyDir, with links to the other files in `installed`.
-func (p *Program) unpack(c *process, installed string) (err error) {
-	if c.copyDir, err = p.newPath(".code"); err != nil {
-		return err
+// unpack builds the mirror in c.copyDir, and returns the directory that stands for `installed`.
+// That directory keeps its name, by which a trainer recognises a directory of libraries.
+func (p *Program) unpack(c *process, installed string) (_ string, err error) {
+	if installed, err = filepath.Abs(p.resolve(installed)); err != nil {
+		return "", err
 	}
+	if c.copyDir, err = p.newPath(".code"); err != nil {
+		return "", err
+	}
+	top := filepath.Dir(filepath.Dir(installed))
+	inside := filepath.Join(".", strings.TrimPrefix(installed, top))
 	dirs := map[string]bool{".": true}
 	for name, text := range c.saved.Sources {
-		name = c.saved.path(name)
+		name = filepath.Join(inside, c.saved.path(name))
 		for dir := filepath.Dir(name); dir != "."; dir = filepath.Dir(dir) {
 			dirs[dir] = true
 		}
@@ -72,11 +80,11 @@ func (p *Program) unpack(c *process, installed string) (err error) {
 		err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644),
 			os.Chmod(path, 0o644))
 		if err != nil {
-			return fmt.Errorf("unpack the saved code: %w", err)
+			return "", fmt.Errorf("unpack the saved code: %w", err)
 		}
 	}
 	for dir := range dirs {
-		from := filepath.Join(installed, dir)
+		from := filepath.Join(top, dir)
 		to := filepath.Join(c.copyDir, dir)
 		err = errors.Join(err, os.Chmod(to, 0o755))
 		// A trainer on a socket must not learn what a directory of the node's user contains.
@@ -84,17 +92,30 @@ func (p *Program) unpack(c *process, installed string) (err error) {
 			linkOthers(from, to)
 		}
 	}
-	return err
+	return filepath.Join(c.copyDir, inside), err
 }
 
 // linkOthers links the entries of one directory into another, except for those that it already has.
 func linkOthers(from, to string) {
 	entries, _ := os.ReadDir(from) // the owner may have removed the directory
 	for _, e := range entries {
-		if e.Name() != "__pycache__" {
+		if e.Name() != "__pycache__" && !replacesModule(from, to, e.Name()) {
 			_ = os.Symlink(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
 		}
 	}
+}
+
+// replacesModule reports whether an entry of `from` is a Python package that `to` has as a module,
+// or the reverse.
+func replacesModule(from, to, name string) bool {
+	isFile := func(parts ...string) bool {
+		info, err := os.Lstat(filepath.Join(parts...))
+		return err == nil && info.Mode().IsRegular()
+	}
+	if module, ok := strings.CutSuffix(name, ".py"); ok {
+		return isFile(to, module, "__init__.py")
+	}
+	return isFile(to, name+".py") && isFile(from, name, "__init__.py")
 }
 
 // isPublic reports whether every user can list a directory.
