@@ -136,7 +136,7 @@ func (externalBackend) check(w *Trainer, job *Spec, schema *schemas.Schema) erro
 		return refusal.New(fmt.Sprintf("job %s has no schema, so the trainer would have to read its "+
 			"own data, which trainer.tables_only forbids", job.Name), reasons.TablesOnly)
 	}
-	return w.Runs.knownOtherCode(job)
+	return w.Runs.knownOtherCode(job, w.now())
 }
 
 // withDeadline sets the deadline slightly before the end of the round, leaving time to report a

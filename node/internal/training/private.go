@@ -60,11 +60,13 @@ func (w *Trainer) budgetJob(job *Spec, p fedavg.Privacy) budget.Job {
 }
 
 // today returns the current day according to the node's clock.
-func (w *Trainer) today() dp.Day {
+func (w *Trainer) today() dp.Day { return dp.DayOf(w.now()) }
+
+func (w *Trainer) now() time.Time {
 	if w.Now == nil {
-		return dp.DayOf(time.Now())
+		return time.Now()
 	}
-	return dp.DayOf(w.Now())
+	return w.Now()
 }
 
 // maxWindowLagDays applies to private jobs that read only the rows of recent days (a window). A

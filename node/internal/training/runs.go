@@ -104,10 +104,10 @@ func (rs *TrainerRuns) Alerts() (all []alerts.Alert) {
 }
 
 // knownOtherCode returns a refusal if the trainer has recently lacked a job's code.
-func (rs *TrainerRuns) knownOtherCode(job *Spec) error {
+func (rs *TrainerRuns) knownOtherCode(job *Spec, now time.Time) error {
 	r := rs.all()[job.Name]
 	if r.hasOtherCode() && r.otherCode.Want.Digest() == job.Declared.Code &&
-		time.Since(r.checked) < recheckCode {
+		now.Sub(r.checked) < recheckCode {
 		return r.refusal(job.Name)
 	}
 	return nil
@@ -136,7 +136,7 @@ func (externalBackend) prepare(
 		return nil // any other failure recurs in the task, whose guard decides what it may reveal
 	}
 	r.installed = r.program.Installed()
-	r.checked = time.Now()
+	r.checked = w.now()
 	w.Runs.set(job, r)
 	return r.refusal(job)
 }

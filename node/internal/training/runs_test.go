@@ -1,0 +1,39 @@
+package training
+
+import (
+	"testing"
+	"time"
+
+	"choir.example/internal/job/jobspec"
+	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/job/trainercode"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A node cannot see the files of a trainer on a socket, so it accepts a declined job again after a
+// while, or once the job names other code.
+func TestOtherCodeIsCheckedAgain(t *testing.T) {
+	programs, err := OpenPrograms(outside.Config{Socket: "unused"}, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Unix(1000, 0)
+	w := &Trainer{Programs: programs, Now: func() time.Time { return now }}
+	lacking := trainercode.Of(map[string][]byte{trainercode.Script: []byte("pass")})
+	w.Runs.set("daily", trainerRun{program: programs.rounds, checked: now,
+		otherCode: &outside.OtherCodeError{Want: lacking}})
+	declines := func(code string) bool {
+		job := &Spec{JobSpec: &choirv1.JobSpec{Name: "daily"}, Declared: jobspec.Declared{Code: code}}
+		return externalBackend{}.check(w, job, nil) != nil
+	}
+	if !declines(lacking.Digest()) {
+		t.Error("the node accepts code that it lacks")
+	}
+	if declines("updated") {
+		t.Error("the node declines code that it has not checked")
+	}
+	now = now.Add(recheckCode)
+	if declines(lacking.Digest()) {
+		t.Error("the node does not check again")
+	}
+}
