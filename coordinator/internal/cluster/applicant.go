@@ -5,11 +5,13 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
 
+	"choir.example/internal/rpc/dialer"
 	"choir.example/privacy/seal"
 )
 
@@ -19,24 +21,19 @@ const probeTimeout = PeerTimeout - time.Second
 
 // Probe checks that every protocol between coordinators reaches the holder of key at an address.
 func (w *Wire) Probe(ctx context.Context, address string, key ed25519.PublicKey) error {
-	// An applicant has no certificate yet, so only the TLS configuration differs from that of w.
-	probe := &Wire{
-		DialTCP: w.DialTCP, Identify: w.Identify, Log: w.Log,
-		ClientTLS: func(proto string, _ func(seal.Identity) error) *tls.Config {
-			return seal.ProbeTLS(key, proto)
-		},
-	}
-	probe.Prepare()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	protos := []string{ProtoGRPC, ProtoRaft, ProtoGossip}
 	errs := make([]error, len(protos))
 	var wg sync.WaitGroup
 	for i, proto := range protos {
 		wg.Go(func() {
-			conn, err := probe.dialTLS(ctx, proto, address, probeTimeout)
-			if err == nil {
-				_ = conn.Close() // the handshake was the whole check
+			conn, err := dialer.TLS(ctx, w.DialRaw, address, seal.ProbeTLS(key, proto))
+			if err != nil {
+				errs[i] = fmt.Errorf("dial %s: %w", proto, err)
+				return
 			}
-			errs[i] = err
+			_ = conn.Close() // the handshake was the whole check
 		})
 	}
 	wg.Wait()
