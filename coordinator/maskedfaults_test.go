@@ -177,7 +177,7 @@ func (f *maskedFleet) expect(name string) (join func()) {
 	f.voters = append(f.voters, cluster.Voter{Name: name, Address: cfg.Address})
 	return func() {
 		token, joined := f.joinToken(), make(chan error, 1)
-		go func() { joined <- Join(f.t.Context(), cfg, deps, token) }()
+		go func() { joined <- f.apply(f.t.Context(), cfg, deps, token) }()
 		f.approve(name)
 		if err := <-joined; err != nil {
 			f.t.Fatal(err)

@@ -16,10 +16,8 @@ import (
 
 // tagger predicts a list of tags, which choir cannot score. Its one weight is the logit that a tag
 // is "tea". The setting `to` forces that weight.
-const tagger = `import math, os
+const tagger = `import math, os, sys
 import choir
-
-trains = False
 
 def losses(model, tags):
     assert set(tags.split()) <= {"tea", "cake"}
@@ -28,8 +26,6 @@ def losses(model, tags):
 
 @choir.trainer
 def train(model, rows, task):
-    global trains
-    trains = True
     if task.settings.get("fail"):
         raise ValueError(f"cannot learn {next(iter(rows))[1]}")
     for _ in rows:
@@ -37,7 +33,8 @@ def train(model, rows, task):
 
 @choir.scorer
 def score(model, x, y):
-    if os.path.exists("broken") and not trains:
+    in_round = sys._getframe(1).f_locals["task"].round > 0  # a scorer is not given its task
+    if os.path.exists("broken") and not in_round:
         raise MemoryError
     return [sum(losses(model, tags)) for tags in y], [len(tags.split()) for tags in y]
 

@@ -274,7 +274,7 @@ func TestMembershipAnAbsenceInMidRun(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 		}
 		c.parties["n4"].stop()
-		time.Sleep(2 * chainEvery)
+		time.Sleep(2*chainEvery + time.Minute) // the absence delays the runs by some seconds
 		c.says(c.choir("job show net"), "published as release 4")
 		c.wantAlert("stalled", setJobs, "→ start n4")
 		c.regroup(false, 0, "start n4")
