@@ -25,8 +25,9 @@ type Files struct {
 	Masked bool `json:"masked"`
 }
 
-// movedFiles maps the patterns of the files that move to their encryption keys. Everything else
-// stays behind, in particular keys, personal models and the secret shares of an open round.
+// movedFiles maps the patterns of the files that move to their encryption keys. Apart from
+// codeDir, everything else stays behind, in particular keys, personal models and the secret shares
+// of an open round.
 func movedFiles(dataKey *seal.Box) map[string]*seal.Box {
 	own, masks := dataKey.Sub("identity"), dataKey.Sub(masking.Dir)
 	return map[string]*seal.Box{
@@ -58,7 +59,7 @@ func ReadFiles(dir string, dataKey *seal.Box) (f Files, err error) {
 			}
 		}
 	}
-	return f, nil
+	return f, f.readCode(dir)
 }
 
 // Write stores the files in dir, encrypted with that directory's key.
@@ -74,7 +75,11 @@ func (f Files) Write(dir string, dataKey *seal.Box) error {
 			return err
 		}
 	}
-	unknown := len(f.Contents)
+	copies, err := f.writeCode(dir)
+	if err != nil {
+		return err
+	}
+	unknown := len(f.Contents) - copies
 	for pattern, box := range movedFiles(dataKey) {
 		for name, plain := range f.Contents {
 			if ok, _ := path.Match(pattern, name); !ok || !filepath.IsLocal(name) {
