@@ -13,6 +13,8 @@ import (
 
 func memberIn(t *testing.T, dir string) *member {
 	t.Setenv("HOME", "/home/ada")
+	t.Setenv("SSL_CERT_FILE", "")
+	t.Setenv("SSL_CERT_DIR", "")
 	m := &member{dir: dir}
 	m.Name, m.config.Dir = "east", filepath.Join(dir, "node")
 	return m
@@ -73,6 +75,29 @@ func TestProxyPasswordStaysOutOfTheUnit(t *testing.T) {
 	info, err := os.Stat(own)
 	if err != nil || string(got) != want || info.Mode().Perm() != 0o600 {
 		t.Errorf("%s\n%v, %v", got, info, err)
+	}
+}
+
+func TestServiceTrustsTheSameCertificates(t *testing.T) {
+	m := memberIn(t, t.TempDir())
+	if err := os.Mkdir(m.config.Dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(m.dir)
+	t.Setenv("SSL_CERT_FILE", "ca.pem")
+	t.Setenv("SSL_CERT_DIR", "/etc/company::certs")
+	if _, _, err := m.writeUnit(); err != nil {
+		t.Fatal(err)
+	}
+	want := `SSL_CERT_FILE="` + m.dir + `/ca.pem"` + "\n" +
+		`SSL_CERT_DIR="/etc/company:` + m.dir + `/certs"` + "\n"
+	got, _ := os.ReadFile(filepath.Join(m.config.Dir, "proxy.env"))
+	if !strings.HasSuffix(string(got), want) {
+		t.Errorf("the service has the variables\n%s\nwant\n%s", got, want)
+	}
+	unit := memberIn(t, "/home/ada/east").unit("/usr/bin/choir", "", 1000, "/tmp/ca.pem")
+	if !strings.Contains(string(unit), "\nPrivateTmp=false\n") {
+		t.Errorf("the service cannot see a certificate in /tmp:\n%s", unit)
 	}
 }
 

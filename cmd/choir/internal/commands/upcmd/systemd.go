@@ -90,7 +90,11 @@ func (m *member) writeUnit() (path, steps string, err error) {
 	name, steps := "choir-node-"+m.Name, "run:\n"
 	installed := "/etc/choir/" + name + ".env"
 	environmentFile := "-" + installed // the "-" makes the file optional
-	if variables := proxyVariables(); variables != "" {
+	certificates, err := certificatePaths()
+	if err != nil {
+		return "", "", err
+	}
+	if variables := proxyVariables(certificates); variables != "" {
 		// Write the proxy settings to the directory that holds the node's keys, because git ignores
 		// that directory.
 		own := filepath.Join(m.config.Dir, "proxy.env")
@@ -103,13 +107,15 @@ func (m *member) writeUnit() (path, steps string, err error) {
 	path = filepath.Join(m.dir, name+".service")
 	steps += fmt.Sprintf("  sudo install -m 0644 %s /etc/systemd/system/\n"+
 		"  sudo systemctl enable --now %s.service", cli.ShellQuote(path), name)
-	return path, steps, seal.WriteFile(path, m.unit(program, environmentFile, os.Getuid()))
+	return path, steps, seal.WriteFile(path, m.unit(program, environmentFile, os.Getuid(),
+		slices.Concat(certificates[certFile], certificates[certDir])...))
 }
 
-func (m *member) unit(program, environmentFile string, uid int) []byte {
+// unit returns the text of the unit. `reads` lists further paths that the service must see.
+func (m *member) unit(program, environmentFile string, uid int, reads ...string) []byte {
 	trainer := m.config.Trainer
 	folders := []string{m.dir, m.config.Dir, trainer.Dir, trainer.Files}
-	used := append([]string{program, trainer.Socket}, trainer.Command...)
+	used := slices.Concat([]string{program, trainer.Socket}, trainer.Command, reads)
 	for _, own := range trainer.Models {
 		folders = append(folders, own.Dir)
 		used = append(append(used, own.Socket), own.Command...)
@@ -145,15 +151,47 @@ func isTemporary(path string) bool {
 	})
 }
 
-// proxyVariables returns this process's proxy environment variables in systemd's EnvironmentFile
-// format.
-func proxyVariables() (lines string) {
+// These environment variables name trusted certificates, such as that of a proxy that ends TLS.
+const (
+	certFile = "SSL_CERT_FILE"
+	certDir  = "SSL_CERT_DIR" // a list of directories
+)
+
+// certificatePaths returns the paths in certFile and certDir, by variable. They are absolute,
+// because the service has another working directory.
+func certificatePaths() (map[string][]string, error) {
+	paths := map[string][]string{}
+	for name, list := range map[string][]string{certFile: {os.Getenv(certFile)},
+		certDir: filepath.SplitList(os.Getenv(certDir))} {
+		for _, path := range list {
+			if path == "" {
+				continue
+			}
+			absolute, err := filepath.Abs(path)
+			if err != nil {
+				return nil, fmt.Errorf("resolve %s: %w", name, err)
+			}
+			paths[name] = append(paths[name], absolute)
+		}
+	}
+	return paths, nil
+}
+
+// proxyVariables returns this process's proxy environment variables and the result of
+// certificatePaths in systemd's EnvironmentFile format.
+func proxyVariables(certificates map[string][]string) (lines string) {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`")
-	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy",
-		"NO_PROXY", "no_proxy"} {
-		if value := os.Getenv(name); value != "" {
+	add := func(name, value string) {
+		if value != "" {
 			lines += fmt.Sprintf("%s=\"%s\"\n", name, escape.Replace(value))
 		}
+	}
+	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy",
+		"NO_PROXY", "no_proxy"} {
+		add(name, os.Getenv(name))
+	}
+	for _, name := range []string{certFile, certDir} {
+		add(name, strings.Join(certificates[name], ":"))
 	}
 	return lines
 }
