@@ -95,7 +95,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 
 // notEnrolledHint adds a hint to a "not enrolled" error. If the token file given by --join-file
 // cannot be read, it returns that read error instead. The user may not have seen the read error
-// yet, because Enrol ignores a missing token file when the node appears to be enrolled.
+// yet, because Enrol ignores an unusable token file when the node appears to be enrolled.
 func (c *runCommand) notEnrolledHint(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
 		return missing
@@ -103,15 +103,18 @@ func (c *runCommand) notEnrolledHint(err error) error {
 	return usererr.WithHint(err, "enrol it with a token: choir node --join-file TOKEN-FILE --config FILE")
 }
 
-// Enrol enrols the node. It does nothing if the node is already enrolled and the token file no
-// longer exists.
+// Enrol enrols the node. It does nothing if the node is already enrolled and the token file is
+// missing or unusable.
 func (c *runCommand) Enrol(ctx context.Context, cfg node.Config, deps node.Deps) error {
 	token, err := daemon.ReadToken(c.Join)
 	if err != nil {
-		if errors.Is(err, os.ErrNotExist) && sealedfile.MirroredIn(cfg.Dir, "identity", nil).Exists() {
-			return nil
+		if !sealedfile.MirroredIn(cfg.Dir, "identity", nil).Exists() {
+			return err
 		}
-		return err
+		if !errors.Is(err, os.ErrNotExist) {
+			deps.Log.Warn("ignoring the token file, because the node has an identity", "error", err)
+		}
+		return nil
 	}
 	if err := node.AwaitEnrolment(ctx, cfg, deps, token); err != nil {
 		return daemon.EnrolError(err)
