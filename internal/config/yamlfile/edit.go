@@ -2,6 +2,7 @@ package yamlfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,6 +44,31 @@ func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 		return nil, fmt.Errorf("cannot change %s, because the key is not at the start of a line", key)
 	}
 	return bytes.Join(slices.Replace(lines, k.Line-1, v.Line, line), nil), nil
+}
+
+// OmitKeysOf returns a YAML document without the top-level keys that `other` has too, and lists
+// those keys. The result is empty if no key remains.
+func OmitKeysOf(text, other []byte) (rest []byte, omitted []string, err error) {
+	var doc, otherDoc yaml.Node
+	if err := errors.Join(yaml.Unmarshal(text, &doc), yaml.Unmarshal(other, &otherDoc)); err != nil {
+		return nil, nil, err
+	}
+	if len(doc.Content) == 0 || len(otherDoc.Content) == 0 {
+		return text, nil, nil
+	}
+	kept := &yaml.Node{Kind: yaml.MappingNode}
+	for entry := range slices.Chunk(doc.Content[0].Content, 2) {
+		if at, _ := childNode(otherDoc.Content[0], entry[0].Value); at != nil {
+			omitted = append(omitted, at.Value)
+		} else {
+			kept.Content = append(kept.Content, entry...)
+		}
+	}
+	if len(kept.Content) == 0 {
+		return nil, omitted, nil
+	}
+	rest, err = yaml.Dump(kept, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
+	return rest, omitted, err
 }
 
 // SetInItem edits one item of a top-level list in a YAML document. It finds the item whose "name"

@@ -114,8 +114,15 @@ func (c *JoinCommand) importMove(ctx context.Context, m *member) (*node.Move, er
 	if err != nil {
 		return nil, err
 	}
-	err = cmp.Or(settings.apply(m.config), osfile.MkdirAll(m.config.Dir),
-		seal.WriteFile(m.Token, []byte(settings.Token)))
+	kept, err := settings.apply(m.config)
+	if err != nil {
+		return nil, err
+	}
+	if len(kept) > 0 {
+		m.progress.printf("these settings in %s replace the old node's: %s", m.configPath(),
+			strings.Join(kept, ", "))
+	}
+	err = cmp.Or(osfile.MkdirAll(m.config.Dir), seal.WriteFile(m.Token, []byte(settings.Token)))
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -125,24 +127,53 @@ func (s *moveSettings) unpin(fingerprint string) {
 	s.Peers = kept
 }
 
-// apply appends the settings to the successor's configuration file, unless it has them already.
-func (s moveSettings) apply(to localnode.File) error {
+// apply appends the settings to the successor's configuration file, unless it has done so before.
+// A key that the file already has keeps its value. apply returns those keys.
+func (s moveSettings) apply(to localnode.File) (kept []string, _ error) {
 	const heading = "\n# Settings from the previous machine.\n"
 	path := to.Path()
 	text, err := os.ReadFile(path)
 	if err != nil || strings.Contains(string(text), heading) {
-		return err
+		return nil, err
+	}
+	added, kept, err := yamlfile.OmitKeysOf(s.Config, text)
+	if err != nil {
+		return nil, err
+	}
+	if slices.Contains(kept, "policy") {
+		if err := s.checkSamePolicy(to); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains(kept, "replies") {
+		s.Replies = nil
 	}
 	for name, body := range map[string][]byte{movedPeersFile: s.Peers, movedRepliesFile: s.Replies} {
 		if len(body) == 0 {
 			continue
 		}
 		if err := seal.WriteFile(filepath.Join(filepath.Dir(path), name), body); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if s.HTTP != nil && isAutomatic(path, to.HTTP) {
 		text = bytes.Replace(text, []byte(automaticValue(to.HTTP)), []byte(strconv.Quote(*s.HTTP)), 1)
 	}
-	return seal.WriteParts(path, text, []byte(heading), s.Config)
+	return kept, seal.WriteParts(path, text, []byte(heading), added)
+}
+
+// checkSamePolicy returns an error if the successor's own policy would replace a different one, so
+// that a move never weakens the protection of the rows.
+func (s moveSettings) checkSamePolicy(to localnode.File) error {
+	var moved localnode.File
+	if err := yamlfile.Decode("the move file", s.Config, &moved); err != nil {
+		return err
+	}
+	yamlfile.ResolvePaths(to.Path(), &moved.Policy.Peers)
+	if moved.Policy == to.Policy {
+		return nil
+	}
+	return usererr.WithHint(
+		fmt.Errorf("%s: the policy differs from the old node's", yamlfile.Position(to.Path(), "policy")),
+		"remove the policy from that file, and run the command again; you can change it after the move")
 }

@@ -4,7 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"choir.example/cmd/choir/internal/localnode"
 )
@@ -34,7 +36,8 @@ func moveConfig(t *testing.T, lines string) (localnode.File, []string) {
 	must(err)
 	must(writeNodeConfig("new.yaml", "join", "b", "node"))
 	for range 2 { // an interrupted join is repeated
-		must(settings.apply(read("new.yaml")))
+		_, err := settings.apply(read("new.yaml"))
+		must(err)
 	}
 	return read("new.yaml"), staying
 }
@@ -65,5 +68,43 @@ func TestMoveFindsTheRowFilterFromTheConfigurationAlone(t *testing.T) {
 	got, _ := moveConfig(t, "")
 	if got.Rows == nil || !slices.Equal(got.Rows.Values, []string{"01"}) {
 		t.Errorf("the successor has the filter %+v; want the value 01", got.Rows)
+	}
+}
+
+func TestMoveKeepsPreparedSettingsButNeverAnotherPolicy(t *testing.T) {
+	const policy = "policy:\n  updates: masked\n  peers: peers.txt\n"
+	settings := moveSettings{Config: []byte("poll: 2s\n" + policy + "keep: 48h\n")}
+	for _, c := range []struct {
+		prepared string
+		kept     []string // nil if the move is refused
+	}{
+		{"poll: 5s", []string{"poll"}},
+		{"keep: 2d\n'poll': 5s\n" + policy, []string{"poll", "policy", "keep"}},
+		{"poll: 5s\npolicy: {updates: masked}", nil},
+	} {
+		path := filepath.Join(t.TempDir(), "node.yaml")
+		prepared := "name: b\ndir: node\n" + c.prepared
+		if err := os.WriteFile(path, []byte(prepared), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		to, err := localnode.ReadConfig(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		kept, err := settings.apply(to)
+		if c.kept == nil {
+			text, _ := os.ReadFile(path)
+			if err == nil || !strings.Contains(err.Error(), "policy differs") || string(text) != prepared {
+				t.Errorf("%q becomes %q: %v", prepared, text, err)
+			}
+			continue
+		}
+		if err != nil || !slices.Equal(kept, c.kept) {
+			t.Errorf("%q keeps %v: %v", prepared, kept, err)
+		}
+		got, err := localnode.ReadConfig(path)
+		if err != nil || got.Poll != 5*time.Second || got.Keep != 48*time.Hour || got.Policy.Peers == "" {
+			t.Errorf("%q becomes %+v: %v", prepared, got, err)
+		}
 	}
 }
