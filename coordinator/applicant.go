@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 )
 
 // checkApplicant returns an error unless this coordinator reaches the named applicant at the
 // address in its join request. A new coordinator counts towards majorities from its approval, so an
 // unreachable one could stop all training. Without a join request, there is nothing to check.
-func (c *Coordinator) checkApplicant(ctx context.Context, name string) error {
-	s := c.replica.State()
+func (c *Coordinator) checkApplicant(ctx context.Context, s *state.State, name string) error {
 	join, ok := s.Joins[name]
 	if !ok {
 		return nil

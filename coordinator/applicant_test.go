@@ -92,6 +92,54 @@ func TestUnreachableApplicantIsRefused(t *testing.T) {
 	})
 }
 
+// dialHook is a network that calls `before`, if it is set, ahead of each connection.
+type dialHook struct {
+	place
+	before atomic.Pointer[func(address string)]
+}
+
+func (p *dialHook) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if before := p.before.Load(); before != nil {
+		(*before)(address)
+	}
+	return p.place.Dial(ctx, address)
+}
+
+func TestAddressThatChangesDuringTheCheckIsNotAdmitted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		network := &dialHook{place: inMemory(t)}
+		f := newFederation(t, network)
+		f.start(f.bootstrap())
+		synctest.Wait()
+		f.agreed()
+		cfg, deps := f.configure("c2")
+		token := f.joinToken()
+		stop, _ := f.startApplicant(cfg, deps, token, cfg.Address)
+		defer stop()
+		synctest.Wait()
+		c1 := f.member("c1")
+		join := c1.replica.State().Joins["c2"]
+		secret := token.SecretHash()
+		correction := &choirv1.RequestJoin{TokenId: token.ID, SecretHash: secret[:], Name: "c2",
+			Address: f.place.NewAddress(), PublicKey: join.Key, IssuerKey: join.IssuerKey,
+			TimeMs: join.Time}
+		correct := func(dialled string) {
+			if dialled != cfg.Address {
+				return
+			}
+			cmd := &choirv1.Command{Body: &choirv1.Command_RequestJoin{RequestJoin: correction}}
+			if err := c1.proposer.Commit(f.ctx(), cmd, nil); err != nil {
+				t.Error(err)
+			}
+		}
+		network.before.Store(&correct)
+		if err := f.approval("c2"); err == nil || !strings.Contains(err.Error(), "changed its address") {
+			t.Errorf("approval: %v", err)
+		}
+	})
+}
+
 // The leader checks an applicant even if another coordinator forwards the approval unchecked.
 func TestLeaderChecksForwardedApproval(t *testing.T) {
 	t.Parallel()

@@ -250,19 +250,22 @@ func (c operatorsService) ApproveCoordinator(
 	ctx context.Context, req *choirv1.ApproveCoordinatorRequest,
 ) (*choirv1.ApproveCoordinatorReply, error) {
 	s := c.replica.State()
-	_, asks := s.Joins[req.Name]
+	join, asks := s.Joins[req.Name]
 	if _, member := s.Coordinator(req.Name); !asks && !member {
 		return nil, status.Errorf(codes.NotFound, "approve: there is no join request from coordinator %q",
 			req.Name)
 	}
-	if err := c.checkApplicant(ctx, req.Name); err != nil {
+	if err := c.checkApplicant(ctx, s, req.Name); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "approve coordinator %s: %v",
 			req.Name, err)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{
-		ApproveCoordinator: &choirv1.ApproveCoordinator{
-			Name: req.Name, Chain: req.Chain, Issuer: req.Issuer, TimeMs: c.deps.Now().UnixMilli(),
-		}}}
+	approval := &choirv1.ApproveCoordinator{
+		Name: req.Name, Chain: req.Chain, Issuer: req.Issuer, TimeMs: c.deps.Now().UnixMilli(),
+	}
+	if protocol.JoinAddresses.In(s.Speaks()) {
+		approval.Address = join.Address // the applicant may have corrected it since the check
+	}
+	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{ApproveCoordinator: approval}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 		return nil, rpcError("approve coordinator "+req.Name, err)
 	}

@@ -39,7 +39,7 @@ func (c peersService) Propose(
 		}
 		// The leader sends the log, so it must reach an applicant too.
 		if approval := cmd.GetApproveCoordinator(); approval != nil {
-			if err := c.checkApplicant(ctx, approval.Name); err != nil {
+			if err := c.checkApplicant(ctx, c.replica.State(), approval.Name); err != nil {
 				return &choirv1.ProposeReply{Refused: err.Error()}, nil
 			}
 		}

@@ -386,6 +386,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Reason.text":        protocol.ReasonCodes,
 
 	"choir.v1.SubmitJob.keys": protocol.JobKeys,
+
+	"choir.v1.ApproveCoordinator.address": protocol.JoinAddresses,
 }
 
 // Needs returns the oldest protocol version that supports all fields of a command. The command must

@@ -17460,11 +17460,14 @@ func (x *RequestJoin) GetTimeMs() int64 {
 }
 
 type ApproveCoordinator struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Chain         [][]byte               `protobuf:"bytes,2,rep,name=chain,proto3" json:"chain,omitempty"`
-	Issuer        []byte                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Chain  [][]byte               `protobuf:"bytes,2,rep,name=chain,proto3" json:"chain,omitempty"`
+	Issuer []byte                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	TimeMs int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// The address at which the applicant was reached. If it is set, the join request must still have
+	// this address.
+	Address       string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17525,6 +17528,13 @@ func (x *ApproveCoordinator) GetTimeMs() int64 {
 		return x.TimeMs
 	}
 	return 0
+}
+
+func (x *ApproveCoordinator) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 type RemoveCoordinator struct {
@@ -23411,12 +23421,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"public_key\x18\x05 \x01(\fR\tpublicKey\x12\x1d\n" +
 	"\n" +
 	"issuer_key\x18\x06 \x01(\fR\tissuerKey\x12\x17\n" +
-	"\atime_ms\x18\a \x01(\x03R\x06timeMs\"o\n" +
+	"\atime_ms\x18\a \x01(\x03R\x06timeMs\"\x89\x01\n" +
 	"\x12ApproveCoordinator\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\x12\x16\n" +
 	"\x06issuer\x18\x03 \x01(\fR\x06issuer\x12\x17\n" +
-	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"I\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x18\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\"I\n" +
 	"\x11RemoveCoordinator\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vresignation\x18\x02 \x01(\fR\vresignation\"\\\n" +
