@@ -25,6 +25,8 @@ import functools
 import gc
 import hashlib
 import importlib
+import importlib.machinery
+import importlib.util
 import inspect
 import io
 import json
@@ -110,6 +112,7 @@ def serve(model=None, example=None, *, start=None, freeze=True):
     if start is not None and not isinstance(adapter, _Flower):
         sys.exit("start is for Flower apps and clients only; other models start from their own tensors")
     if said.save:
+        _refuse_stale_bytecode()
         adapter.save(said.save, example)
     elif said.socket:
         _listen(said.socket, adapter)
@@ -423,6 +426,7 @@ class _Code:
         self.script = self._name(path)
         self.imported = set()  # top-level names
         self.sources = {}
+        self.stale = []  # bytecode files that Python loads in place of other source
         self._add("__main__", self._path)
 
     def digests(self):
@@ -446,6 +450,8 @@ class _Code:
                 tree = ast.parse(self.sources[name])
         except (SyntaxError, ValueError):  # Python reports it if the module is ever imported
             return
+        if path != self._path or getattr(sys.modules["__main__"], "__package__", None):
+            self._check_bytecode(path, self.sources[name])  # a script is cached only with python -m
         package = self._name(path).split("/")[:-1]
         self._add_module(self.dir, package)
         for node in ast.walk(tree):
@@ -459,6 +465,18 @@ class _Code:
                         self._add_absolute(parts)
                     elif node.level <= len(package):
                         self._add_module(self.dir, package[:len(package) - node.level + 1] + parts)
+
+    def _check_bytecode(self, path, source):
+        """Python trusts a module's cached bytecode if the source's size and time are unchanged."""
+        cache = importlib.util.cache_from_source(path)
+        if not os.path.isfile(cache):
+            return
+        loader = importlib.machinery.SourceFileLoader("module", path)
+        # Python reports these errors if the module is ever imported.
+        with warnings.catch_warnings(), contextlib.suppress(SyntaxError, ImportError, EOFError):
+            warnings.simplefilter("ignore")
+            if loader.get_code("module") != loader.source_to_code(source, path):
+                self.stale.append(cache)
 
     def _add_absolute(self, parts):
         self.imported.add(parts[0])
@@ -496,6 +514,16 @@ def _read_code():
 
 
 _code = functools.cache(_read_code)  # the code that this process runs
+
+
+def _refuse_stale_bytecode():
+    """Ends the process if it may run other code than its digest names.
+
+    The files stay, because another process that has loaded them must find them too.
+    """
+    if _code() and _code().stale:
+        sys.exit("cached bytecode does not match the trainer's source; remove " + ", ".join(_code().stale))
+
 
 _RUN_MODULE = """import runpy, sys
 sys.path[0] = sys.argv.pop(1)
@@ -1449,7 +1477,7 @@ def _listen(path, adapter):
                 listener.close()
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
                 installed = _read_code()
-                if installed and installed.sources != _code().sources:
+                if installed and (installed.sources != _code().sources or _code().stale):
                     _switch(connection, installed.dir, installed.script)
                 _answer(connection, adapter)
 
@@ -1478,6 +1506,7 @@ def _answer(connection, adapter):
             if task.do == "switch":
                 wire.send({})
                 _switch(connection, request["dir"], request["script"])
+            _refuse_stale_bytecode()
             if task.model != loaded:  # a name is never used for another model
                 file, loaded = _load(adapter, task, personal), task.model
             task._stored_state = adapter.state

@@ -179,6 +179,63 @@ func TestSavedCodeOutlastsItsFiles(t *testing.T) {
 	}
 }
 
+// Python cannot tell that a module was replaced if its size and time are the same.
+func TestStaleBytecodeNeverRuns(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	for _, how := range []string{"module", "socket"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			in := install(t)
+			replace := func(text string) {
+				in.write("app/base.py", text)
+				at := time.Unix(1e9, 0)
+				if err := os.Chtimes(filepath.Join(in.dir, "app/base.py"), at, at); err != nil {
+					t.Fatal(err)
+				}
+			}
+			replace("FACTOR = 2\n")
+			if err := in.command("-m", "compileall", "app").Run(); err != nil {
+				t.Fatal(err)
+			}
+			m := in.save("train.py")
+			cfg := Config{Command: []string{in.python, "-m", "app.main"}, Dir: in.dir}
+			if how == "socket" {
+				cfg = Config{Socket: in.listen()}
+			}
+			var saved *Code
+			p := New(cfg)
+			p.Keep = func(c *Code) error { saved = c; return nil }
+			defer p.Close()
+			if err := p.CheckCode(t.Context(), Caller{}, m.External.Code); err != nil {
+				t.Fatal(err)
+			}
+
+			replace("FACTOR = 5\n")
+			const cache = "__pycache__/base."
+			out, err := in.command("train.py", "--save", "next").CombinedOutput()
+			if err == nil || !strings.Contains(string(out), cache) {
+				t.Errorf("--save: %v, %s", err, out)
+			}
+			p.Refresh()
+			got, err := predictWith(t, p, m, nil)
+			if err == nil || !strings.Contains(err.Error(), cache) {
+				t.Errorf("with stale bytecode: %v, %v", got, err)
+			}
+			p.Saved = func() *Code { return saved }
+			if got, err := predictWith(t, p, m, m.External.Code); err != nil || got != 6 {
+				t.Errorf("with the copy: %v, %v; want 6", got, err)
+			}
+			p.Stop()
+			p.Saved = nil
+			in.update(map[string]string{"app/__pycache__": ""})
+			if got, err := predictWith(t, p, m, nil); err != nil || got != 15 {
+				t.Errorf("without the bytecode: %v, %v; want 15", got, err)
+			}
+		})
+	}
+}
+
 // Each trainer predicts 6, and its saved copy still does after the owner has changed the code.
 func TestSavedCodeRunsWhereItWasInstalled(t *testing.T) {
 	tier.Programs.Require(t)
