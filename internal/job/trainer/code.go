@@ -93,6 +93,9 @@ func (p *Program) CheckCode(ctx context.Context, who Caller, want trainercode.Fi
 	return p.do(ctx, who, want, func(*process) error { return nil })
 }
 
+// Reported returns the code of the latest process that has started, or nil if none has.
+func (p *Program) Reported() *Code { return p.reported.Load() }
+
 // Refresh makes the next request restart the trainer if its files may have changed.
 func (p *Program) Refresh() { p.refresh.Store(true) }
 

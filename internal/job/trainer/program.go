@@ -115,6 +115,8 @@ type Program struct {
 	evaluates         atomic.Bool // the trainer has announced an evaluator
 	refresh           atomic.Bool // see Refresh
 
+	reported atomic.Pointer[Code] // see Reported
+
 	busy    chan struct{} // lock that is held during a request; protects the process field
 	process *process      // nil while no process is running
 
@@ -337,9 +339,12 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 	if r.User != nil {
 		p.user.Store(*r.User)
 	}
-	if c.code, err = codeOf(r); err != nil {
+	code, err := codeOf(r)
+	if err != nil {
 		return err
 	}
+	c.code = code
+	p.reported.Store(&code)
 	if switched, err := p.switchToSaved(ctx, c); !switched {
 		return err
 	}

@@ -1,19 +1,24 @@
 package training
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	outside "choir.example/internal/job/trainer"
 	"choir.example/internal/job/trainercode"
 	"choir.example/internal/platform/osfile"
+	"choir.example/model"
 	"choir.example/privacy/seal"
 )
 
 // codeCopies is the directory in which a node saves each version of its own trainer that a job or a
-// release has named. A copy outlasts its release, because a rollback may need it again. Only the
-// node's trainer supplies copies, so no job can add code or fill the directory.
+// release has needed. A copy outlasts its release, because a rollback may need it again. Only the
+// node's trainer supplies copies, so no job can add code.
 type codeCopies string
 
 func (dir codeCopies) path(files trainercode.Files) string {
@@ -39,4 +44,39 @@ func (dir codeCopies) load(files trainercode.Files) *outside.Code {
 		return nil
 	}
 	return code
+}
+
+// notePath returns the file that lists the code with which the node first served a model that
+// names none. It depends on the weights, because a rollback gives them a new version number.
+func (dir codeCopies) notePath(m *model.Model) string {
+	h := sha256.New()
+	fmt.Fprintf(h, "%q %q", m.Name, m.External.Job)
+	for part := range slices.Chunk(m.Params, 1<<16) {
+		_ = binary.Write(h, binary.LittleEndian, part) // cannot fail for a hash
+	}
+	return filepath.Join(string(dir), fmt.Sprintf("release-%x.json", h.Sum(nil)))
+}
+
+// remember saves a copy of some code, and makes it the code of a model that names none.
+func (dir codeCopies) remember(m *model.Model, code *outside.Code) error {
+	if err := dir.save(code); err != nil {
+		return err
+	}
+	body, err := json.Marshal(code.Files)
+	if err != nil {
+		return err
+	}
+	return seal.WriteParts(dir.notePath(m), body)
+}
+
+// codeOf returns the code that a model names, or else the remembered code if its copy still exists.
+func (dir codeCopies) codeOf(m *model.Model) (files trainercode.Files) {
+	if len(m.External.Code) > 0 {
+		return m.External.Code
+	}
+	body, err := os.ReadFile(dir.notePath(m))
+	if err != nil || json.Unmarshal(body, &files) != nil || dir.load(files) == nil {
+		return nil
+	}
+	return files
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/generation"
 	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/refusal"
@@ -34,18 +35,32 @@ func (w *Trainer) Runnable(
 	if predictors == nil {
 		return nil, ErrNoTrainer
 	}
-	program := predictors.of(m.External.Code)
+	code := predictors.copies.codeOf(m)
+	program := predictors.of(code)
 	program.Refresh() // a release that names no code may come from a replaced file
 	s, err := w.session(program, m, 0)
 	if err != nil {
 		return nil, err
 	}
-	s.Code = m.External.Code
+	s.Code = code
 	if err := probe(s); err != nil {
 		s.Close()
 		return nil, rejection(err)
 	}
 	release := predictors.hold(program)
+	// A release that names no code keeps the code with which the node first serves it.
+	if own := program.Reported(); len(code) == 0 && own != nil && len(own.Files) > 0 &&
+		own.IsComplete(own.Files) {
+		s.Close()
+		release()
+		if err := predictors.copies.remember(m, own); err != nil {
+			return nil, fmt.Errorf("save a copy of the trainer's code: %w", err)
+		}
+		named := *m
+		named.External = m.External.TrainedBy(trainercode.Spec{Files: own.Files,
+			Graph: m.External.GraphDigest()})
+		return w.Runnable(&named, probe, log)
+	}
 	name, served, external := m.Name, *m, *m.External
 	served.Params, served.External = nil, &external
 	// A trainer's error may quote input rows. Log the error on the node, and give the caller only a
