@@ -99,11 +99,15 @@ func TestTrainerCodeChanges(t *testing.T) {
 	predicts(1, "0.88")
 
 	// An update adopts the code. Its model is not compared with one of other code.
+	rounds := strings.Count(s.prints("job show daily"), "statistics")
 	save()
 	s.prints("job update daily daily.job.yaml", "trainer code: from "+first[:12], "in sign.py",
 		"other trainer code")
 	s.choir("job", "continue", "daily")
 	s.until(tier.Timeout, "held, because", "model", "show", "daily", "--version", "2")
+	if out := s.prints("job show daily"); strings.Count(out, "statistics") != rounds {
+		t.Errorf("the job has not kept its statistics:\n%s", out)
+	}
 	s.choir("model", "release", "daily", "--version", "2")
 	predicts(3, "0.017")
 	if second := codeOf("3"); second == first {

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -123,14 +124,16 @@ func (j *Job) PrefersFromScratch() bool { return j.MayRenew() && !j.Declared().P
 // planUpdated adjusts a run's plan for an updated job. It returns the reason if the job must be put
 // on hold, and nil otherwise. The texts assigned to p.Why are stored in the state and the audit
 // log, so they must not be reworded.
-func (j *Job) planUpdated(
-	spec *choirv1.JobSpec, b *choirv1.Baseline, p *review.Plan,
+func (s *State) planUpdated(
+	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline, p *review.Plan,
 ) *reasons.Reason {
 	if j.Updated == nil {
 		return nil
 	}
-	fromScratch := j.startsWithoutBaseline(b) && len(spec.Schema) > 0 &&
-		(j.Statistics.IsZero() || b != nil && j.PrefersFromScratch() && !j.catchesUp(b.Version))
+	// A trainer's job keeps its weights, and therefore the statistics that they were trained with.
+	continues := protocol.TrainerCode.In(s.Speaks()) && j.Declared().Family.Has(capability.Trainer)
+	fromScratch := j.startsWithoutBaseline(b) && len(spec.Schema) > 0 && (j.Statistics.IsZero() ||
+		b != nil && j.PrefersFromScratch() && !continues && !j.catchesUp(b.Version))
 	switch {
 	case fromScratch && !j.MayRenew() && (j.LastClosed() != nil || spec.Start != nil):
 		return reasons.New(reasons.OnHold, reasons.New(reasons.NeedsStatistics, j.Name))

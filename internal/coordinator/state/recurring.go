@@ -92,7 +92,7 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	if why == nil && !j.Ending.Resumes {
-		why = j.planUpdated(spec, c.Baseline, &plan)
+		why = t.planUpdated(j, spec, c.Baseline, &plan)
 	}
 	if why != nil {
 		t.setReason(j, why)

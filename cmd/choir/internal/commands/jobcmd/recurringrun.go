@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"choir.example/internal/eval/review"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -34,6 +36,10 @@ type runView struct {
 
 	Next   time.Time `json:"next,omitzero"`
 	Failed uint32    `json:"failed,omitempty"` // number of consecutive failed runs
+
+	// external is true if the run collects new statistics for a trainer's model, which never starts
+	// from scratch.
+	external bool
 }
 
 // windowView describes a window of recent rows. `At` is the time when the window was chosen, and
@@ -51,6 +57,8 @@ func newRunView(s *choirv1.JobStatus) *runView {
 	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Validation),
 		FromScratch: p.FromScratch || p.NewWeights,
 		Trial:       p.Trial, Lost: slices.Contains(s.Notes, review.TrialLost), Failed: s.FailedRuns}
+	v.external = p.FromScratch && s.Spec != nil &&
+		jobspec.Declare(s.Spec).Family.Has(capability.Trainer)
 	if p.Why != review.Due {
 		v.Why = p.Why
 	}
@@ -111,12 +119,16 @@ func (v *runView) text() (lines []string) {
 		if !v.Next.IsZero() {
 			is, trains = "was", "trained"
 		}
-		line := "the latest run " + trains + " from scratch, with new statistics"
+		start := " from scratch"
+		if v.external {
+			start = " from existing weights"
+		}
+		line := "the latest run " + trains + start + ", with new statistics"
 		switch {
 		case v.Lost:
 			line = "the latest run was a trial, and the job did not adopt the trial's settings"
 		case v.Trial && v.FromScratch:
-			line = "the latest run " + is + " a trial, and " + trains + " from scratch with new statistics"
+			line = "the latest run " + is + " a trial, and " + trains + start + " with new statistics"
 		case v.Trial:
 			line = "the latest run " + is + " a trial"
 		}

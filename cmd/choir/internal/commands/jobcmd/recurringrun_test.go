@@ -15,6 +15,9 @@ func TestRunText(t *testing.T) {
 	counted := &choirv1.Review{WindowRows: 240}
 	for want, s := range map[string]*choirv1.JobStatus{
 		"": {},
+		"the latest run trains from existing weights, with new statistics|the job trains and " +
+			"validates on all rows": {Plan: &choirv1.RunPlan{Anew: true}, Spec: &choirv1.JobSpec{
+			Algorithm: []byte(`{"architecture":{"layers":[{"kind":"external","units":1}]}}`)}},
 		"the latest run trained from scratch, with new statistics|the job trains and " +
 			"validates on " + rows +
 			", about 240 across all nodes" + next: {NextRunMs: 86_400_000, Review: counted,
