@@ -123,6 +123,7 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 		}
 		reply := p.reply
 		n.dropEndedJobs(p.req, reply)
+		n.trainer.RecheckCode(ctx)
 		n.trainer.Runs.End(reply.Idle, reply.Forget)
 		if err := n.worker.SettleStrategyState(reply.Ended); diskspace.IsFull(err) {
 			// A full disk is not fatal here. The coordinators will report the end of the attempt

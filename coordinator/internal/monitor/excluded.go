@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -18,7 +19,7 @@ import (
 func (a *assessor) checkExcluded(j *state.Job, model string) {
 	o := a.Outlooks[j.Name]
 	found := nodeProblems{}
-	outdated := nodeProblems{}
+	software := nodeProblems{} // fixed by installing something, and independent of rows
 	for _, d := range o.Excluded {
 		i, ok := slices.BinarySearchFunc(a.Nodes, d.Node,
 			func(n Node, name string) int { return strings.Compare(n.Name, name) })
@@ -29,7 +30,14 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 			text: "excluded from "}
 		if speaks := a.Nodes[i].Protocol; speaks > 0 && speaks < j.MustSpec().Protocol {
 			one.reason = ": the job needs a newer version of choir"
-			outdated.add(a.Nodes[i], one, "upgrade choir on the node")
+			software.add(a.Nodes[i], one, "upgrade choir on the node")
+			continue
+		}
+		if why := reasonpb.Of(d); why.Has(reasons.OtherCode) {
+			one.reason = ": " + why.Cause()
+			software.add(a.Nodes[i], one, "install the job's code on the node, where ",
+				advice.Choir("node status"), " names the files; or save the initial model with the "+
+					"node's code, and update or replace the job")
 			continue
 		}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
@@ -42,7 +50,7 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 	}
 	found.offerRevoking(". To continue without the node, run ")
 	a.addNodeProblems(found)
-	a.addNodeProblems(outdated)
+	a.addNodeProblems(software)
 	trainAndVote := j.Declared().Differences && !o.BesideLocal
 	if len(o.Exposed) == 0 || trainAndVote {
 		return

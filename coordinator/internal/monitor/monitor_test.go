@@ -517,6 +517,11 @@ func TestAlerts(t *testing.T) {
 			d.Reason, d.Cause = reasonpb.Encode(reasons.New(reasons.TaskFailed))
 			w.Outlooks["daily"] = rounds.Outlook{Excluded: []*choirv1.NodeDecline{d}}
 		},
+		"warning excluded: node n2: *other code*→ install *or replace the job": func(w *world) {
+			d := &choirv1.NodeDecline{Node: "n2"}
+			d.Reason, d.Cause = reasonpb.Encode(reasons.New(reasons.OtherCode))
+			w.Outlooks["daily"] = rounds.Outlook{Excluded: []*choirv1.NodeDecline{d}}
+		},
 		"warning coordinator: coordinator c1: not ready": func(w *world) {
 			w.Replicas[0].Trouble = "not ready"
 		},

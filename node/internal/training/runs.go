@@ -105,12 +105,33 @@ func (rs *TrainerRuns) Alerts() (all []alerts.Alert) {
 
 // knownOtherCode returns a refusal if the trainer has recently lacked a job's code.
 func (rs *TrainerRuns) knownOtherCode(job *Spec, now time.Time) error {
-	r := rs.all()[job.Name]
-	if r.hasOtherCode() && r.otherCode.Want.Digest() == job.Declared.Code &&
-		now.Sub(r.checked) < recheckCode {
+	rs.mu.Lock()
+	r := rs.byJob[job.Name]
+	if r.otherCode != nil && r.otherCode.Want.Digest() != job.Declared.Code { // after a job update
+		r.otherCode = nil
+		rs.byJob[job.Name] = r
+	}
+	rs.mu.Unlock()
+	if r.hasOtherCode() && now.Sub(r.checked) < recheckCode {
 		return r.refusal(job.Name)
 	}
 	return nil
+}
+
+// RecheckCode asks trainers whose files the node cannot see whether they still lack a job's code.
+// If one does not answer, the job's next task finds out. It must not be called during a task.
+func (w *Trainer) RecheckCode(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, savedProbeTimeout)
+	defer cancel()
+	for job, r := range w.Runs.all() {
+		if r.otherCode == nil || len(r.installed) > 0 || w.now().Sub(r.checked) < recheckCode {
+			continue
+		}
+		err := r.program.CheckCode(ctx, outside.Caller{Node: w.Name, Job: job}, r.otherCode.Want)
+		r.otherCode, _ = errors.AsType[*outside.OtherCodeError](err)
+		r.checked = w.now()
+		w.Runs.set(job, r)
+	}
 }
 
 // prepare returns a refusal if the trainer has other code than the job. It runs before any row is
