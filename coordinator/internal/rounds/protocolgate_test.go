@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/job/trainercode"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -31,6 +32,19 @@ func (l *testLeader) wantGate(name string, leftOut bool) {
 	if named != leftOut || (err != nil) != leftOut {
 		l.t.Errorf("excluded: %v; a poll gets %v", excluded, err)
 	}
+}
+
+func TestTrainerCodeLeavesOutAnOlderNode(t *testing.T) {
+	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c")
+		l.says("c", &choirv1.PollRequest{Protocol: protocol.Floor})
+		files := trainercode.Of(map[string][]byte{trainercode.Script: []byte("pass")})
+		spec := l.trainingJob(1, fedavg.Settings{TrainerCode: trainercode.Spec{Files: files}})
+		spec.Protocol = max(protocol.Floor, state.SpecNeeds(spec))
+		l.submit(spec)
+		l.pass(time.Second)
+		l.wantGate(testJob, true)
+	})
 }
 
 func TestABacktestLeavesOutAnOlderNode(t *testing.T) {
