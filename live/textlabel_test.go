@@ -37,7 +37,8 @@ def train(model, rows, task):
 
 @choir.scorer
 def score(model, x, y):
-    if os.path.exists("broken") and not trains:
+    # A new training process scores the initial model before it trains.
+    if os.path.exists("broken") and not trains and model["logit"][0]:
         raise MemoryError
     return [sum(losses(model, tags)) for tags in y], [len(tags.split()) for tags in y]
 
