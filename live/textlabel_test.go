@@ -16,8 +16,10 @@ import (
 
 // tagger predicts a list of tags, which choir cannot score. Its one weight is the logit that a tag
 // is "tea". The setting `to` forces that weight.
-const tagger = `import math, os, sys
+const tagger = `import math, os
 import choir
+
+trains = False
 
 def losses(model, tags):
     assert set(tags.split()) <= {"tea", "cake"}
@@ -26,6 +28,8 @@ def losses(model, tags):
 
 @choir.trainer
 def train(model, rows, task):
+    global trains
+    trains = True
     if task.settings.get("fail"):
         raise ValueError(f"cannot learn {next(iter(rows))[1]}")
     for _ in rows:
@@ -33,8 +37,8 @@ def train(model, rows, task):
 
 @choir.scorer
 def score(model, x, y):
-    in_round = sys._getframe(1).f_locals["task"].round > 0  # a scorer is not given its task
-    if os.path.exists("broken") and not in_round:
+    # A new training process scores the initial model before it trains.
+    if os.path.exists("broken") and not trains and model["logit"][0]:
         raise MemoryError
     return [sum(losses(model, tags)) for tags in y], [len(tags.split()) for tags in y]
 
