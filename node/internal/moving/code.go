@@ -15,9 +15,10 @@ import (
 // served. They are neither encrypted nor mirrored, and a node checks each one before it runs it.
 const codeDir = "trainer-code"
 
-// codePath matches the path of a saved copy. Its directories say which trainer may run it.
+// codePath matches the path of a saved copy, or of the record of which copy serves a release. Its
+// directories say which trainer may run it.
 var codePath = regexp.MustCompile(
-	`^` + codeDir + `/(model-[0-9a-f]+/)?(socket/)?[0-9a-f]{64}\.json$`)
+	`^` + codeDir + `/(model-[0-9a-f]+/)?(socket/)?(release-)?[0-9a-f]{64}\.json$`)
 
 // readCode adds the saved copies in a node's directory to f.
 func (f Files) readCode(dir string) error {

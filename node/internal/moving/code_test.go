@@ -40,7 +40,8 @@ func codeIn(t *testing.T, dir string) (names []string) {
 
 func TestSavedCodeMoves(t *testing.T) {
 	all := []string{"trainer-code/" + copyName, "trainer-code/model-6d/" + copyName,
-		"trainer-code/model-6d/socket/" + copyName, "trainer-code/socket/" + copyName}
+		"trainer-code/model-6d/socket/" + copyName, "trainer-code/release-" + copyName,
+		"trainer-code/socket/" + copyName}
 	for _, want := range [][]string{all, nil} {
 		tree := fstest.MapFS{}
 		for _, name := range want {
