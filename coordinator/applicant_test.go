@@ -134,7 +134,8 @@ func TestAddressThatChangesDuringTheCheckIsNotAdmitted(t *testing.T) {
 			}
 		}
 		network.before.Store(&correct)
-		if err := f.approval("c2"); err == nil || !strings.Contains(err.Error(), "changed its address") {
+		if err := f.approval("c2"); err == nil || !strings.Contains(err.Error(),
+			"changed its address") {
 			t.Errorf("approval: %v", err)
 		}
 	})

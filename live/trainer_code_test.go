@@ -87,7 +87,8 @@ func TestTrainerCodeChanges(t *testing.T) {
 	// The owner installs other code. A job that names the old code waits.
 	install("-1.0")
 	s.submitText("stale", keys)
-	s.until(tier.Timeout, "sign.py differs\n            fix: install", "node", "status", "--config", "n1.yaml")
+	s.until(tier.Timeout, "sign.py differs\n            fix: install", "node", "status", "--config",
+		"n1.yaml")
 	out := s.until(tier.Timeout, "other code", "job", "show", "stale")
 	if strings.Contains(out, "sign.py") {
 		t.Errorf("the operator sees the node's files:\n%s", out)

@@ -11,7 +11,8 @@ import (
 func bounded(t *testing.T, m Model, sales ...sale) *sparse.Builder {
 	t.Helper()
 	v := sparse.New(CountsLen(m.ids()))
-	logOf(purchaseSchema(t, m.ids()-1), append(sales, sale{day: 9000, item: 1})).CountBounded(v, m, 20000)
+	logOf(purchaseSchema(t, m.ids()-1), append(sales, sale{day: 9000, item: 1})).CountBounded(v, m,
+		20000)
 	if err := checkBounded(m, v); err != nil {
 		t.Fatal(err)
 	}

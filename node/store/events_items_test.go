@@ -33,7 +33,8 @@ func TestPostsNeitherCopyNorIndexTheItems(t *testing.T) {
 			t.Errorf("an event with an item like %s1 allocates %d bytes", prefix, n)
 		}
 	}
-	if done := e.file(eventsFrom(manyItems-2000, 3000)); done.Added != 1000 || done.Unchanged != 2000 {
+	if done := e.file(eventsFrom(manyItems-2000, 3000)); done.Added != 1000 ||
+		done.Unchanged != 2000 {
 		t.Errorf("an overlapping file: %v", done)
 	}
 }

@@ -142,7 +142,8 @@ func TestActsNeedTheirPerson(t *testing.T) {
 func TestScopeAndLimitsKeepTheirEncoding(t *testing.T) {
 	for _, e := range []example{
 		{&JobTerms{Job: "j", Scope: Scope{"m", "t", []string{"c"}, 1, "l",
-			[]Condition{{"r", []string{"e"}}}, 2, 3, 4, "", false, "", nil, nil, false, false, false, ""}},
+			[]Condition{{"r", []string{"e"}}}, 2, 3, 4, "", false, "", nil, nil, false, false,
+			false, ""}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d 0174 010163 01 016c 01 0172 010165 02 03 04"},
 		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Differences: true}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 8+7) + "01"},

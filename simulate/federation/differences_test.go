@@ -31,7 +31,8 @@ func returns(kind schemas.Kind) *schemas.Schema {
 	}
 	return &schemas.Schema{Name: "tills", Unit: "receipt", Label: "returned",
 		Columns: []schemas.Column{
-			{Name: "a", Kind: schemas.Numeric, Max: 10}, {Name: "b", Kind: schemas.Numeric, Max: 10}, label}}
+			{Name: "a", Kind: schemas.Numeric, Max: 10}, {Name: "b", Kind: schemas.Numeric,
+				Max: 10}, label}}
 }
 
 // returnRows returns n rows in which the label depends on b with the given slope.

@@ -36,7 +36,8 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		if why := reasonpb.Of(d); why.Has(reasons.OtherCode) {
 			one.reason = ": " + why.Cause()
 			software.add(a.Nodes[i], one, "install the job's code on the node, where ",
-				advice.Choir("node status"), " names the files; or save the initial model with the "+
+				advice.Choir("node status"),
+				" names the files; or save the initial model with the "+
 					"node's code, and update or replace the job")
 			continue
 		}

@@ -12,8 +12,8 @@ import (
 type Vocabularies struct {
 	mu      sync.Mutex // guards the maps, whose keys are column names
 	indexes map[string]*index
-	// spare holds the lists that a Growth has finished, with their unused capacity. Older schemas share
-	// their memory, so only one Growth may append to each.
+	// spare holds the lists that a Growth has finished, with their unused capacity. Older schemas
+	// share their memory, so only one Growth may append to each.
 	spare map[string][]string
 }
 

@@ -169,5 +169,6 @@ func (t *tally) shared(c *schemas.Column, label bool, minRows int) (words []stri
 	for _, word := range slices.Concat(words, further) {
 		keep[word] = true
 	}
-	return slices.DeleteFunc(slices.Clone(c.Categories), func(word string) bool { return !keep[word] })
+	return slices.DeleteFunc(slices.Clone(c.Categories),
+		func(word string) bool { return !keep[word] })
 }

@@ -21,7 +21,8 @@ func (m *merger) limitItems() {
 		func(item string) int { return drafts[item]*schemas.MaxNames - position[item] })
 	if len(listed) < len(label.Categories) {
 		m.warn("column %s lists %d of the drafts' %d items, which is all that fit in a job; each node "+
-			"recommends the others from its own counts", label.Name, len(listed), len(label.Categories))
+			"recommends the others from its own counts", label.Name, len(listed),
+			len(label.Categories))
 		schemas.SetList(m.out, label, listed)
 	}
 }

@@ -19,7 +19,8 @@ func TestMergedItemsFitInAJob(t *testing.T) {
 				{Name: "at", Kind: schemas.Time},
 				{Name: "user", Owner: true},
 				{Name: "item", Kind: schemas.ID, Categories: append(items, "both")},
-				{Name: "history", Kind: schemas.Sequence, Length: 2, Max: 40_001, Of: "item", By: "user"},
+				{Name: "history", Kind: schemas.Sequence, Length: 2, Max: 40_001, Of: "item",
+					By: "user"},
 			}}
 		s.Complete()
 		return Source{Name: name, Schema: s}

@@ -96,7 +96,8 @@ type schemaAdapter struct {
 	// -1 if the model has none. It is nil for other kinds of label.
 	outputIndex []int
 
-	// The rows last passed to the read method, in the model's schema, and their features and outputs.
+	// The rows last passed to the read method, in the model's schema, and their features and
+	// outputs.
 	rows   []schemas.Row
 	x, out []float32
 }

@@ -8,7 +8,8 @@ func TestMalformedProxy(t *testing.T) {
 		"u:12/ss", "u:?ss", "u:p@s/s", "u:p s", "u:p://s"} {
 		for _, scheme := range []string{"", "http://"} {
 			t.Setenv("HTTPS_PROXY", scheme+login+"@proxy.example:3128")
-			if u, err := proxyFor("c1.example:7101"); err != errMalformed || CheckProxy() != errMalformed {
+			if u, err := proxyFor("c1.example:7101"); err != errMalformed ||
+				CheckProxy() != errMalformed {
 				t.Errorf("%s%s: %v, %v", scheme, login, u, err)
 			}
 			if u, err := proxyFor("direct.example:7101"); u != nil || err != nil {

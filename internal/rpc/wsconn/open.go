@@ -20,11 +20,15 @@ var ErrRefused = errors.New("the proxy refuses WebSockets")
 func Open(ctx context.Context, outer net.Conn, address string) (net.Conn, error) {
 	client := &http.Client{
 		Transport: &http.Transport{
-			DialContext: func(context.Context, string, string) (net.Conn, error) { return outer, nil },
+			DialContext: func(context.Context, string, string) (net.Conn, error) {
+				return outer, nil
+			},
 
 			MaxResponseHeaderBytes: maxHeaderBytes,
 		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}
 	// The scheme is ws, because outer already provides any TLS. Proxies route by the Host header,
 	// and expect it without the default port.
@@ -41,7 +45,8 @@ func Open(ctx context.Context, outer net.Conn, address string) (net.Conn, error)
 		return nil, fmt.Errorf("the proxy did not answer the WebSocket request: %w", err)
 	}
 	// The proxy chooses the text of its status line, so show only the code.
-	status := strings.TrimSpace(fmt.Sprint(reply.StatusCode, " ", http.StatusText(reply.StatusCode)))
+	status := strings.TrimSpace(fmt.Sprint(reply.StatusCode, " ",
+		http.StatusText(reply.StatusCode)))
 	if isTemporary(reply.StatusCode) {
 		return nil, fmt.Errorf("the proxy cannot reach the coordinator (%s)", status)
 	}

@@ -207,7 +207,8 @@ func TestGenerationsAreBoundedAndStopped(t *testing.T) {
 	for range maxGenerations {
 		streams = append(streams, post())
 	}
-	if r := post(); r.StatusCode != http.StatusTooManyRequests || r.Header.Get("Retry-After") == "" {
+	if r := post(); r.StatusCode != http.StatusTooManyRequests ||
+		r.Header.Get("Retry-After") == "" {
 		t.Errorf("one request too many gets %s, %v", r.Status, r.Header)
 	}
 	for _, r := range streams[1:] {

@@ -28,7 +28,8 @@ type generationQueue struct {
 type queueFullError struct{ retryAfter time.Duration }
 
 func (queueFullError) Error() string {
-	return fmt.Sprintf("%d texts are already being generated or waiting; retry later", maxGenerations)
+	return fmt.Sprintf("%d texts are already being generated or waiting; retry later",
+		maxGenerations)
 }
 
 // enter takes a place, which the caller must give up with leave. If there is none, it estimates
@@ -39,7 +40,8 @@ func (q *generationQueue) enter(now time.Time) error {
 	defer q.mu.Unlock()
 	if q.length == maxGenerations {
 		wait := max(q.pace, now.Sub(q.since)) * maxGenerations / 2
-		return newRequestError(failedBusy, queueFullError{min(max(wait, minRetryAfter), maxRetryAfter)})
+		return newRequestError(failedBusy,
+			queueFullError{min(max(wait, minRetryAfter), maxRetryAfter)})
 	}
 	if q.length == 0 {
 		q.since = now

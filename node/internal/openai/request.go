@@ -1,6 +1,7 @@
 // Package openai reads requests and writes replies in the format of OpenAI's Chat Completions API,
 // which most clients of language models speak. It covers plain text conversations, and rejects the
-// options that a reply would otherwise violate silently. Tools may be offered, and are never called.
+// options that a reply would otherwise violate silently. Tools may be offered, and are never
+// called.
 //
 // Its errors never quote a message, because clients and proxies log errors.
 package openai
@@ -66,8 +67,8 @@ var unsupported = []struct {
 	{"response_format", []string{`{"type":"text"}`}}, {"modalities", []string{`["text"]`}},
 }
 
-// ParseRequest decodes and checks a request's body. Its max_tokens defaults to defaultTokens, and is
-// capped at maxTokens.
+// ParseRequest decodes and checks a request's body. Its max_tokens defaults to defaultTokens, and
+// is capped at maxTokens.
 func ParseRequest(body []byte, defaultTokens, maxTokens int) (*Request, error) {
 	var b requestBody
 	var keys map[string]any

@@ -64,7 +64,8 @@ func TestStopHoldsForEveryDivisionIntoPieces(t *testing.T) {
 					_ = r.Add(piece)
 				}
 				r.Finish(generation.Result{Finish: generation.Length})
-				if text, finish := received(t, w.Body.String()); text != c.want || finish != c.finish {
+				if text, finish := received(t, w.Body.String()); text != c.want ||
+					finish != c.finish {
 					t.Fatalf("%q, stop %q, stream %v: got %q and %s, want %q and %s",
 						pieces, c.stops, stream, text, finish, c.want, c.finish)
 				}

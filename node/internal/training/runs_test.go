@@ -24,7 +24,8 @@ func TestOtherCodeIsCheckedAgain(t *testing.T) {
 		otherCode: &outside.OtherCodeError{Want: lacking}}
 	w.Runs.set("daily", run)
 	declines := func(code string) bool {
-		job := &Spec{JobSpec: &choirv1.JobSpec{Name: "daily"}, Declared: jobspec.Declared{Code: code}}
+		job := &Spec{JobSpec: &choirv1.JobSpec{Name: "daily"},
+			Declared: jobspec.Declared{Code: code}}
 		return externalBackend{}.check(w, job, nil) != nil
 	}
 	w.RecheckCode(t.Context())

@@ -107,7 +107,8 @@ func rejection(err error) error {
 		return refusal.Because(err, reasons.TrainerRejects)
 	}
 	return refusal.New(fmt.Sprintf("the release needs the trainer code %.12s, of which this "+
-		"node has no copy: %v; install that code", other.Want.Digest(), other), reasons.ReleaseOtherCode)
+		"node has no copy: %v; install that code", other.Want.Digest(), other),
+		reasons.ReleaseOtherCode)
 }
 
 // A text label is scored a few rows at a time, so that requests for texts are served in between.

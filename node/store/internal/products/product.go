@@ -147,9 +147,9 @@ func (p *product) encode() entry {
 func (e entry) state() (listed, unavailable bool) {
 	r := canon.NewReader(e.body)
 	listed = r.Bool()
-	availability := r.Uint()
-	publication := r.Uint()
-	return listed, productfile.Availability(max(availability, publication)) == productfile.Unavailable
+	availability := productfile.Availability(r.Uint())
+	publication := productfile.Availability(r.Uint())
+	return listed, max(availability, publication) == productfile.Unavailable
 }
 
 // decode returns the product. An entry without a body yields one that does not exist.

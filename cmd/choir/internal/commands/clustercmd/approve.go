@@ -110,7 +110,8 @@ func submitApproval(
 			return client.Explain(err)
 		}
 		if attempt == 0 {
-			fmt.Fprintf(t.Err, "retrying for %v: %v\n", wait.Round(time.Second), client.Explain(err))
+			fmt.Fprintf(t.Err, "retrying for %v: %v\n", wait.Round(time.Second),
+				client.Explain(err))
 		}
 		pause.For(ctx, approvalRetry)
 	}

@@ -128,7 +128,8 @@ func (v *runView) text() (lines []string) {
 		case v.Lost:
 			line = "the latest run was a trial, and the job did not adopt the trial's settings"
 		case v.Trial && v.FromScratch:
-			line = "the latest run " + is + " a trial, and " + trains + start + " with new statistics"
+			line = "the latest run " + is + " a trial, and " + trains + start +
+				" with new statistics"
 		case v.Trial:
 			line = "the latest run " + is + " a trial"
 		}

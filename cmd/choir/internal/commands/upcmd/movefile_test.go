@@ -94,7 +94,8 @@ func TestMoveKeepsPreparedSettingsButNeverAnotherPolicy(t *testing.T) {
 		kept, err := settings.apply(to)
 		if c.kept == nil {
 			text, _ := os.ReadFile(path)
-			if err == nil || !strings.Contains(err.Error(), "policy differs") || string(text) != prepared {
+			if err == nil || !strings.Contains(err.Error(), "policy differs") ||
+				string(text) != prepared {
 				t.Errorf("%q becomes %q: %v", prepared, text, err)
 			}
 			continue
@@ -103,7 +104,8 @@ func TestMoveKeepsPreparedSettingsButNeverAnotherPolicy(t *testing.T) {
 			t.Errorf("%q keeps %v: %v", prepared, kept, err)
 		}
 		got, err := localnode.ReadConfig(path)
-		if err != nil || got.Poll != 5*time.Second || got.Keep != 48*time.Hour || got.Policy.Peers == "" {
+		if err != nil || got.Poll != 5*time.Second || got.Keep != 48*time.Hour ||
+			got.Policy.Peers == "" {
 			t.Errorf("%q becomes %+v: %v", prepared, got, err)
 		}
 	}
