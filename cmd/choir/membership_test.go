@@ -274,8 +274,13 @@ func TestMembershipAnAbsenceInMidRun(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 		}
 		c.parties["n4"].stop()
+		// The slow line decides in which run n4 stops, so the number of the last release varies.
+		releases := func() int { return strings.Count(c.choir("job show net"), "  released  ") }
+		atStop := releases()
 		time.Sleep(2*chainEvery + time.Minute) // the absence delays the runs by some seconds
-		c.says(c.choir("job show net"), "published as release 4")
+		if got := releases() - atStop; got < 2 {
+			c.failf(ruleWorks, "%d releases of the network in two periods of absence", got)
+		}
 		c.wantAlert("stalled", setJobs, "→ start n4")
 		c.regroup(false, 0, "start n4")
 		before := c.attempts()
