@@ -17465,8 +17465,8 @@ type ApproveCoordinator struct {
 	Chain  [][]byte               `protobuf:"bytes,2,rep,name=chain,proto3" json:"chain,omitempty"`
 	Issuer []byte                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
 	TimeMs int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	// The address at which the applicant was reached. If it is set, the join request must still
-	// have this address.
+	// The address at which the applicant was reached. If it is set, the join request must still have
+	// this address.
 	Address       string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
