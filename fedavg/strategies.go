@@ -138,6 +138,15 @@ func adaptiveParams(rate, beta2 float64) paramDefaults {
 	return t
 }
 
+// Unweighted returns the settings with Uniform set, if the strategy has that parameter. The other
+// built-in strategies never weight a node by its number of examples.
+func (s StrategySettings) Unweighted() StrategySettings {
+	if _, ok := strategies[cmp.Or(s.Name, "fedavg")].takes["uniform"]; ok {
+		s.Uniform = true
+	}
+	return s
+}
+
 // fedavg returns the FedAvg value that most strategies embed.
 func (s StrategySettings) fedavg() FedAvg { return FedAvg{s.ServerRate, s.Uniform} }
 

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 
 	"choir.example/internal/data/schemas"
 )
@@ -19,11 +20,13 @@ func EncodeInt8Network(network *Network, tensors []Int8Tensor) ([]byte, error) {
 }
 
 // EncodeTrained encodes a model that was trained locally, outside a federation. schema and stats
-// are nil if the training data has no schema.
+// are nil if the training data has no schema. The file omits a schema that does not describe the
+// network's inputs and outputs.
 func EncodeTrained(network *Network, params []float32, schema *schemas.Schema,
 	stats *schemas.Statistics) ([]byte, error) {
 	m := Model{Network: network, Params: params}
-	if schema != nil && network.Outputs() == network.outputsFor(schema) {
+	if schema != nil && network.Outputs() == network.outputsFor(schema) &&
+		slices.Equal(network.compiled.Spec.Input, schema.Input()) {
 		m.Name, m.Variant, m.Schema, m.Statistics = schema.Name, "float32", schema, stats
 	}
 	return m.Encode()

@@ -107,10 +107,10 @@ func (c *cohortSampler) checkAsynchronous() error {
 		return setting.Errorf("fleet",
 			": the settings \"over_selection\", \"deadline\", \"interval\" and \"least\" apply to "+
 				"synchronous rounds only; remove them to use an asynchronous strategy")
-	case t.exp.Cohort.Draw == selectByNumPy:
+	case t.exp.Cohort.Draw != "" && t.exp.Cohort.Draw != selectBySeed:
 		return setting.Errorf("cohort.draw",
-			" %s applies to synchronous rounds only; use %s with an asynchronous strategy", selectByNumPy,
-			selectBySeed)
+			" %s applies to synchronous rounds only; use %s with an asynchronous strategy",
+			t.exp.Cohort.Draw, selectBySeed)
 	case s.Dropout+s.lateShare() >= 1:
 		return setting.Errorf("fleet.dropout",
 			" (%v) and stragglers (%v) leave no updates; their sum must be below 1", s.Dropout,

@@ -73,10 +73,7 @@ func (t *trial) applyDefaults() (err error) {
 		schema = t.data.Schema
 	}
 	if t.data != nil {
-		with := job.FromExperiment(x).Complete(job.Basis{Schema: t.data.Schema, Sequences: true})
-		if x.Personalise = with.Personalise; x.Personalise != nil {
-			err = with.CheckPersonalisable(t.data.Schema)
-		}
+		err = t.resolvePersonalise()
 	}
 	if err != nil {
 		return err

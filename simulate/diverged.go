@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -30,9 +31,17 @@ func (e *roundError) Unwrap() error { return e.err }
 // corresponds to a probability of e^-10000 for the true label.
 const maxLoss = 1e4
 
+// maxOwnLoss limits an evaluator's loss, whose scale is unknown. The variance of a much larger loss
+// would not be finite.
+const maxOwnLoss = 1e100
+
 // checkLoss returns model.ErrDiverged if the loss exploded.
-func checkLoss(m Measured) error {
-	if !(m.Loss < maxLoss) {
+func (t *trial) checkLoss(m Measured) error {
+	limit := maxLoss
+	if t.exp.usesTrainerData() {
+		limit = maxOwnLoss
+	}
+	if !(math.Abs(m.Loss) < limit) {
 		return fmt.Errorf("the loss on the test set is %s: %w", format.Metric(m.Loss), model.ErrDiverged)
 	}
 	return nil

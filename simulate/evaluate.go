@@ -6,7 +6,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
-	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/simulate/attack"
@@ -70,7 +69,7 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	targets := float64(len(set.Y))
 	m := Measured{Accuracy: sum.Accuracy / targets, Loss: sum.Loss / targets}
 	var metrics map[string]float64
-	if evalTask != nil && checkLoss(m) == nil {
+	if evalTask != nil && t.checkLoss(m) == nil {
 		metrics = t.taskMetrics(evalTask, out)
 	}
 	if auc, ok := metrics["auc"]; ok {
@@ -118,27 +117,26 @@ func (t *trial) task() task.Task {
 	return task.ForClasses(network.Outputs())
 }
 
-// finalMetrics returns the task's metrics for the final model on the test set, by name.
-func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
-	set, network, evalTask := &t.data.Test, t.algorithm.Network, t.task()
-	if t.lastModel == nil || evalTask == nil {
-		return nil, nil
+// finalMetrics returns the task's metrics for the final model on the test set, by name. It also
+// returns the outputs from which it computed them.
+func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, []float32, error) {
+	if t.lastModel == nil {
+		return nil, nil, nil
 	}
-	out := make([]float32, set.Len()*network.Outputs())
+	evalTask := t.task()
+	width := t.algorithm.Network.Outputs()
+	out := make([]float32, t.data.Test.Len()*width)
 	p := t.predictor(ctx, t.lastModel, serverIndex)
-	step := set.Len()
-	if t.data.ByBatch() {
-		step = family.ChunkRows(set.Values())
-	}
-	for from := 0; from < set.Len(); from += step {
-		to := min(from+step, set.Len())
-		task.Outputs(evalTask, p).Predict(t.data.TestFeatures(from, to),
-			out[from*network.Outputs():to*network.Outputs()])
-	}
+	t.forEachChunk(t.data.Test.Len(), func(_, from, to int) {
+		task.Outputs(evalTask, p).Predict(t.data.TestFeatures(from, to), out[from*width:to*width])
+	})
 	if err := p.Err(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return t.taskMetrics(evalTask, out), nil
+	if evalTask == nil {
+		return nil, out, nil
+	}
+	return t.taskMetrics(evalTask, out), out, nil
 }
 
 // taskMetrics returns the task's metrics for the outputs on the test set. It modifies out.

@@ -78,7 +78,8 @@ type CohortSettings struct {
 	Share float64 `json:"share,omitempty" yaml:"share" usual:"the whole fleet (for McMahan's C = 0, one node per round, use cohort: {nodes: 1})"`
 	// How nodes are sampled. With "seed" (the default), the sample depends on the run's seed, as in
 	// a real federation. With "numpy", nodes are sampled as in the FedProx and LEAF code, which
-	// selects the same nodes for every seed.
+	// selects the same nodes for every seed. With "size", nodes are drawn in proportion to their
+	// number of examples, and their updates are averaged with equal weights.
 	Draw string `json:"draw,omitempty" yaml:"draw"`
 }
 
@@ -106,6 +107,9 @@ func (x *Experiment) settings() *fedavg.Settings {
 	d := job.FromExperiment(x)
 	d.BoundedCounts = d.BoundsCounts()
 	s := job.WithOptimiser(d.Settings)
+	if x.Cohort.Draw == selectBySize {
+		s.Strategy = s.Strategy.Unweighted() // otherwise a node's size would count twice
+	}
 	if x.hasExternalStrategy() {
 		s.Strategy = fedavg.StrategySettings{} // buildAlgorithm supplies the strategy
 	}

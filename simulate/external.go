@@ -12,14 +12,12 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
-	"choir.example/internal/data/datasets"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainer"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node"
-	"choir.example/simulate/dataset"
 )
 
 // TrainerSettings specify the program that trains an external model, as in a node's configuration.
@@ -40,32 +38,14 @@ type trainerPool struct {
 
 	// mean custom metrics of the last evaluation and of the last round that had updates
 	evaluated, trained map[string]float64
+	nodeRows           []NodeResult // each node's results in the last evaluation
+	hasCorrect         bool         // whether the last evaluation counted correct predictions
 
 	mu        sync.Mutex // guards the fields below
 	states    nodeStates
 	latest    map[string]trainer.ExactMetrics // metrics of each node's latest training, by node name
 	counted   []trainer.ExactMetrics          // metrics of the current round's updates
 	predicted []string                        // warnings from the current round's predictions
-}
-
-// usesTrainerData reports whether the trainer supplies its own data, which it does if the
-// experiment names no data set.
-func (x *Experiment) usesTrainerData() bool {
-	return x.Architecture.IsExternal() && x.Own.Data == nil && x.Data == dataset.DataSettings{}
-}
-
-// placeholderData returns a data set with one empty example per node. It is used when the trainer
-// supplies its own data, so that nodes can be counted and sampled as usual.
-func (x *Experiment) placeholderData() (*dataset.Dataset, error) {
-	n := x.Partition.Nodes
-	if n < 1 || n > fedavg.MaxUpdates || x.Partition.Kind != "" {
-		return nil, setting.Errorf("partition",
-			": the experiment has no data section, so the trainer supplies its own data; set only the "+
-				"number of nodes, such as {nodes: 10}")
-	}
-	set := datasets.Set{X: make([]float32, n), Y: make([]float32, n), Input: []int{1}, Targets: 1,
-		Classes: 2}
-	return &dataset.Dataset{Train: set, Test: set}, nil
 }
 
 // setUpTrainers reads the initial model of an external architecture and creates the trainer pool.
@@ -170,6 +150,7 @@ func (t *trial) withSession(
 	}
 	defer s.Close()
 	s.Settings, s.Reports = t.trainers.settings, true
+	s.Rounds = uint64(t.rounds)
 	s.Personal = t.trainers.stateOf(node)
 	return use(s)
 }
@@ -224,11 +205,14 @@ func (t *trial) predictor(ctx context.Context, params []float32, node int) *task
 	}}
 }
 
-// lacksCorrectCounts reports whether the accuracy is 0 in every evaluation, which suggests that the
-// trainer does not count its correct predictions. It returns false if there were no evaluations.
-func lacksCorrectCounts(series []Measurement) bool {
-	return len(series) > 0 &&
-		!slices.ContainsFunc(series, func(m Measurement) bool { return m.Accuracy > 0 })
+// lacksAccuracy reports whether the evaluated rounds have only a loss; see Result.LossOnly.
+func (t *trial) lacksAccuracy() bool {
+	if t.exp.usesTrainerData() {
+		return !t.trainers.hasCorrect &&
+			!slices.ContainsFunc(t.result.Series,
+				func(m Measurement) bool { return m.Accuracy > 0 })
+	}
+	return t.hasTextLabel()
 }
 
 // encodeModel returns the contents of the model file for params.

@@ -3,14 +3,11 @@ package simulate
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 
-	"choir.example/internal/eval"
 	"choir.example/internal/job/trainer"
-	"choir.example/model"
 )
 
 // recordMetrics keeps the metrics of a node's training until its update is counted.
@@ -94,40 +91,96 @@ func (p *trainerPool) addMetricsTo(r *Result) {
 }
 
 // evaluateNodes has the trainer evaluate a round's model on each node's data, with the node's
-// personal tensors. It records the custom metrics, and returns the sum and each node's accuracy.
+// personal tensors. It records the custom metrics and each node's results, and returns the total.
 func (t *trial) evaluateNodes(
 	ctx context.Context, round int, params []float32,
-) (sum model.Evaluation, accuracies []float64, err error) {
-	var reports []trainer.ExactMetrics
-	for node := range t.names {
+) (total trainer.ExactMetrics, err error) {
+	t.trainers.nodeRows = nil
+	each := make([]trainer.ExactMetrics, len(t.names))
+	for node := range each {
 		err := t.withSession(t.trainers.program(0), params, node, uint64(round),
 			func(s *trainer.Session) error {
-				e, err := s.Evaluate(ctx)
-				if e.Examples > 0 {
-					if e.MeanLoss() >= eval.MaxCrossEntropy {
-						t.warn(fmt.Sprintf("an evaluator's loss is capped at %d; report a larger one in "+
-							"task.metrics", eval.MaxCrossEntropy))
-					}
-					sum.Add(e)
-					reports, accuracies = append(reports, s.Exact), append(accuracies, e.Accuracy())
-				}
+				_, err := s.Evaluate(ctx)
+				each[node] = s.Exact
 				return err
 			})
 		if err != nil {
-			return sum, nil, err
+			return total, err
+		}
+	}
+	reports := slices.DeleteFunc(slices.Clone(each),
+		func(r trainer.ExactMetrics) bool { return r.Examples == 0 })
+	total = totalOf(reports)
+	if total.HasCorrect &&
+		slices.ContainsFunc(reports, func(r trainer.ExactMetrics) bool { return r.Uncounted }) {
+		t.warn("the accuracy omits the nodes whose evaluator does not count correct predictions")
+	}
+	if total.Examples > 0 {
+		for node, r := range each {
+			t.trainers.nodeRows = append(t.trainers.nodeRows,
+				t.evaluatorRow(node, r, total.HasCorrect))
 		}
 	}
 	t.trainers.evaluated = t.meanOf(reports)
 	for _, name := range slices.Sorted(maps.Keys(t.trainers.evaluated)) {
 		t.recordMetric(t.evaluationName(name), t.trainers.evaluated[name])
 	}
-	return sum, accuracies, nil
+	return total, nil
+}
+
+// totalOf combines evaluations that have examples, without their custom metrics. The accuracy
+// covers only those that count correct predictions.
+func totalOf(reports []trainer.ExactMetrics) (total trainer.ExactMetrics) {
+	counted := 0
+	for _, r := range reports {
+		if !r.Uncounted {
+			counted += r.Examples
+		}
+		total.Examples += r.Examples
+		total.Correct += r.Correct
+		total.HasCorrect = total.HasCorrect || r.HasCorrect
+		// Keep a running mean, because a sum of large losses could overflow.
+		share := float64(r.Examples) / float64(total.Examples)
+		total.Loss += float64((r.Loss - total.Loss) * share)
+	}
+	total.Accuracy = total.Correct / float64(max(counted, 1))
+	return total
+}
+
+// evaluatorRow returns the evaluator's results for one node, under the names that the round's
+// metrics have. If choir holds the data, the evaluator's number of examples is a metric too.
+func (t *trial) evaluatorRow(node int, e trainer.ExactMetrics, hasAccuracy bool) NodeResult {
+	kind := FederatedModel
+	if t.hasPersonalLayers() && t.result.Fidelity == Math {
+		kind = PersonalModel
+	}
+	if e.Examples == 0 {
+		return t.nodeRow(node, kind, 0, nil)
+	}
+	metrics := map[string]float64{}
+	prefix := ""
+	if !t.exp.usesTrainerData() {
+		prefix = "eval."
+		metrics["eval.examples"] = float64(e.Examples)
+	}
+	metrics[prefix+"loss"] = e.Loss
+	if hasAccuracy && !e.Uncounted {
+		metrics[prefix+accuracyMetric] = e.Accuracy
+	}
+	for name, v := range e.Metrics {
+		if name = t.evaluationName(name); slices.Contains(nodeColumns, name) {
+			name = "eval." + name
+		}
+		metrics[name] = v
+	}
+	return t.nodeRow(node, kind, e.Examples, metrics)
 }
 
 // reservedName matches choir's metric prefixes, the columns that reports add to pointColumns, and
 // names that a spreadsheet would read as a formula.
-var reservedName = regexp.MustCompile(`^((eval|server|validation|personal|settings|rounds_to)\.|` +
-	`[-+@]|(setup|name|seed|fidelity|rounds|seconds|diverged|skipped_rounds|log_loss|backdoor)$)`)
+var reservedName = regexp.MustCompile(`^((eval|server|validation|personal|nodes|settings|` +
+	`rounds_to|best)\.|[-+@]|` +
+	`(setup|name|seed|fidelity|rounds|seconds|diverged|skipped_rounds|log_loss|backdoor)$)`)
 
 // evaluationName adds "eval." to the name of an evaluator's metric if choir uses that name itself.
 func (t *trial) evaluationName(name string) string {
@@ -138,18 +191,23 @@ func (t *trial) evaluationName(name string) string {
 	return name
 }
 
+// unmeasuredNote explains why a trainer with its own data gives no metrics.
+const unmeasuredNote = "the trainer evaluated no examples; for metrics, add a @choir.evaluator " +
+	"function (in Flower, evaluate) that returns the number of examples, the number of correct " +
+	"predictions (or None) and the mean loss"
+
 // evaluateTrainerData evaluates a round's model on the trainer's own data.
 func (t *trial) evaluateTrainerData(
 	ctx context.Context, round int, params []float32,
 ) (Measured, error) {
-	sum, accuracies, err := t.evaluateNodes(ctx, round, params)
+	total, err := t.evaluateNodes(ctx, round, params)
 	if err != nil {
 		return Measured{}, err
 	}
-	if t.hasPersonalLayers() && t.result.Fidelity == Math && sum.Correct > 0 {
-		t.recordPersonal(sum.Accuracy(), spreadOf(accuracies))
-	}
-	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
+	t.recordRoundMetrics(t.nodeResults(t.trainers.nodeRows).PersonalMetrics())
+	t.trainers.hasCorrect = total.HasCorrect
+	m := Measured{Accuracy: total.Accuracy, Loss: total.Loss, Unmeasured: total.Examples == 0}
+	return m, nil
 }
 
 // runEvaluator calls the trainer's evaluator, if it has one, in an experiment whose data choir
@@ -159,18 +217,18 @@ func (t *trial) runEvaluator(ctx context.Context, round int, params []float32) e
 		return nil
 	}
 	t.trainers.evaluated = nil
-	sum, _, err := t.evaluateNodes(ctx, round, params)
+	total, err := t.evaluateNodes(ctx, round, params)
 	switch failure, failed := errors.AsType[*trainer.Error](err); {
 	case failed && ctx.Err() == nil:
 		t.warn("the trainer's evaluator failed, so its metrics are missing: " + failure.Err.Error())
 	case err != nil:
 		return err
-	case sum.Examples == 0:
+	case total.Examples == 0:
 		t.warn("the trainer's evaluator returned 0 examples, so its metrics were dropped")
 	default:
-		metrics := map[string]float64{"eval.loss": sum.MeanLoss()}
-		if sum.Correct > 0 {
-			metrics["eval.accuracy"] = sum.Accuracy()
+		metrics := map[string]float64{"eval.loss": total.Loss}
+		if total.HasCorrect {
+			metrics["eval.accuracy"] = total.Accuracy
 		}
 		maps.Copy(metrics, t.details.Metrics) // task.metrics with these names take precedence
 		t.details.Metrics = metrics

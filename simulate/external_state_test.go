@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -219,11 +221,56 @@ func TestEvaluatorGetsTheRound(t *testing.T) {
 	}
 }
 
-func TestCappedLossIsReported(t *testing.T) {
+// Node n has n+1 examples, so the mean of the nodes' indices, weighted by examples, is 4/3.
+func TestEvaluatorLossHasAnyScale(t *testing.T) {
 	tier.Programs.Require(t)
-	script := strings.Replace(counter, `None, model["w"][0]`, "None, 800", 1)
-	r := resultOf(t, withTrainer(t, counting(t), "json", script), RunConfig{})
-	if notes := strings.Join(r.Notes, "; "); !strings.Contains(notes, "loss is capped at 64") {
-		t.Errorf("the loss is %v, and the notes are %q", r.Final.Loss, notes)
+	x := withTrainer(t, counting(t), "json",
+		strings.Replace(counter, `return 1, None, model["w"][0]`,
+			`n = task.node_settings["partition-id"]
+    return n + 1, None, task.settings["scale"] * n * task.round`, 1))
+	for _, c := range []struct {
+		scale    float64
+		fidelity Fidelity
+		best     int
+	}{{3e9, Math, 1}, {3e-12, Math, 1}, {-300, Math, 4}, {-300, System, 4}} {
+		x.Settings = map[string]any{"scale": c.scale}
+		r := resultOf(t, x, RunConfig{Workers: 1, Fidelity: c.fidelity})
+		last := r.PerNode.Rows[2].Metrics["loss"]
+		if math.Abs(r.Final.Loss/c.scale-4*4./3) > 1e-9 || last != c.scale*2*4 ||
+			r.Best().Round != c.best {
+			t.Errorf("%+v: loss %v, last node %v, best %+v", c, r.Final.Loss, last, r.Best())
+		}
+	}
+	x.Strategy = fedavg.StrategySettings{Name: "q-fedavg", Q: 1}
+	_, err := Run(t.Context(), x, RunConfig{Workers: 1})
+	if err == nil || !strings.Contains(err.Error(), "non-negative loss") {
+		t.Errorf("q-fedavg with a negative loss: %v", err)
+	}
+}
+
+func TestNoCorrectPredictionIsAnAccuracy(t *testing.T) {
+	tier.Programs.Require(t)
+	x := withTrainer(t, counting(t), "json", strings.Replace(counter, "1, None,", "1, 0,", 1))
+	r := resultOf(t, x, RunConfig{Workers: 1})
+	if r.LossOnly || r.PerNode.Metric != "accuracy" {
+		t.Errorf("only a loss: %v; by node: %+v", r.LossOnly, r.PerNode)
+	}
+}
+
+// Snapshots of older versions do not say whether the run has an accuracy.
+func TestRunThatResumesAfterItsLastRound(t *testing.T) {
+	tier.Programs.Require(t)
+	x := counting(t)
+	var last *Snapshot
+	want := resultOf(t, x, RunConfig{Workers: 1, Keep: func(*Snapshot) error { return nil },
+		KeepLast: func(s *Snapshot) error {
+			last = s.detached()
+			return nil
+		}})
+	last.Result.LossOnly = false
+	last.Result.Figures = nil
+	got := resultOf(t, x, RunConfig{Workers: 1, Start: last})
+	if !got.LossOnly || !reflect.DeepEqual(got.PerNode, want.PerNode) {
+		t.Errorf("only a loss: %v; by node: %+v, want %+v", got.LossOnly, got.PerNode, want.PerNode)
 	}
 }

@@ -32,7 +32,7 @@ func (t *trial) runRounds(ctx context.Context) error {
 func (t *trial) evaluateInitial(ctx context.Context) error {
 	params := t.initialParams()
 	m, err := t.evaluate(ctx, 0, params)
-	if err := cmp.Or(err, checkLoss(m)); err != nil {
+	if err := cmp.Or(err, t.checkLoss(m)); err != nil {
 		return err
 	}
 	if t.hasTextLabel() {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/job/trainer"
 	"choir.example/model"
 )
 
@@ -77,6 +78,13 @@ func (s Snapshot) detached() *Snapshot {
 	return &s
 }
 
+// scheduled reports whether the rounds so far depend on the planned number of rounds, because the
+// trainer has read it.
+func (t *trial) scheduled() bool {
+	return t.cfg.Start != nil && t.cfg.Start.scheduled ||
+		t.trainers != nil && slices.ContainsFunc(t.trainers.programs, (*trainer.Program).ReadRounds)
+}
+
 // checkStart returns an error if the run cannot continue from RunConfig.Start.
 func (t *trial) checkStart() error {
 	if t.cfg.Start == nil {
@@ -106,6 +114,8 @@ func (t *trial) checkSnapshot(s *Snapshot) error {
 	case s.Result.Fidelity != t.result.Fidelity:
 		return fmt.Errorf("the snapshot has fidelity %s; expected %s",
 			s.Result.Fidelity, t.result.Fidelity)
+	case resized && s.scheduled:
+		return errors.New("the trainer reads task.rounds, so its schedule would have differed")
 	case resized && s.Round > t.lastCommonRound():
 		return fmt.Errorf("the run has already finished round %d", s.Round)
 	case s.Round < 1 || s.Round > t.rounds || (s.bestRound == nil) != (t.validator == nil):

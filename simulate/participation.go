@@ -102,7 +102,7 @@ func newCohortSampler(t *trial) (*cohortSampler, error) {
 	c := &cohortSampler{trial: t, payload: payloadSize{t.algorithm.ModelBytes(),
 		t.aggregator.updateBytes()}}
 	var err error
-	if c.selector, err = t.exp.Cohort.selector(); err != nil {
+	if c.selector, err = newSelector(t); err != nil {
 		return nil, err
 	}
 	s := &t.exp.Fleet

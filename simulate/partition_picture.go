@@ -24,6 +24,10 @@ func Picture(x Experiment, cfg RunConfig) (partition.Picture, error) {
 	if s := t.data.Schema; s != nil && len(p.Labels) > 0 {
 		p.Label, p.Classes = s.Label, classNames(s)
 	}
+	if d := t.data.Trainer; d != nil {
+		p.Label = d.Label
+		p.Classes = d.Classes
+	}
 	return p, nil
 }
 

@@ -1,6 +1,10 @@
 package simulate
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"math"
+	"slices"
+)
 
 // Result is the outcome of a run. Scripts rely on its JSON form.
 type Result struct {
@@ -22,7 +26,10 @@ type Result struct {
 	// Saturated is the total number of update coordinates that were outside compression.range and
 	// were clipped to it.
 	Saturated int64     `json:"saturated"`
-	Personal  *Personal `json:"personal,omitempty"` // nil unless evaluation.personal is set
+	Personal  *Personal `json:"personal,omitempty"` // nil unless examples are held out
+	// PerNode holds the final model's metrics on each node. It is nil if the run diverged, if its
+	// trainer evaluates nothing, and in results from older versions.
+	PerNode *NodeResults `json:"per_node,omitempty"`
 	// Diverged describes which round diverged and why. It is empty if the run did not diverge.
 	Diverged string `json:"diverged,omitempty"`
 
@@ -31,8 +38,11 @@ type Result struct {
 	// false if the run has no rounds.
 	Chance bool `json:"chance,omitempty"`
 	// BaselineLoss is the initial model's loss, which Series also has as round 0. It is nil unless
-	// the label is a text. Such a label has no accuracy: it is 0 here, and null in JSON.
+	// the label is a text.
 	BaselineLoss *float64 `json:"baseline_loss,omitempty"`
+	// LossOnly is true if the run has no accuracy, because the label is a text or the trainer's
+	// evaluator does not count correct predictions. Accuracies are then 0 here, and null in JSON.
+	LossOnly bool `json:"loss_only,omitempty"`
 
 	// Figures holds the task's metrics for the final model on the test set, by name.
 	Figures map[string]float64 `json:"figures,omitempty"`
@@ -77,44 +87,121 @@ type Result struct {
 // round was evaluated or the run diverged.
 func (r *Result) Ended() bool { return len(r.Series) > 0 && r.Diverged == "" }
 
-// MarshalJSON encodes the result as a JSON object. If Ended is false, the final metrics are null
-// rather than zero.
-func (r Result) MarshalJSON() ([]byte, error) {
-	type plain Result
-	if r.BaselineLoss != nil {
-		return r.marshalLosses()
-	}
-	if r.Ended() {
-		return json.Marshal(plain(r))
-	}
-	return json.Marshal(struct {
-		plain
-		Final struct {
-			Accuracy *float64 `json:"accuracy"`
-			Loss     *float64 `json:"loss"`
-		} `json:"final"`
-	}{plain: plain(r)})
+// Classifies reports whether accuracy and cross entropy describe the run's task. They do not for
+// regression and recommendation. A run that diverged has no Figures to tell its task by.
+func (r *Result) Classifies() bool {
+	_, ok := r.Figures["accuracy"]
+	return !r.LossOnly && (ok || r.Figures == nil)
 }
 
-// marshalLosses is MarshalJSON for a text label, whose accuracies are null.
-func (r Result) marshalLosses() ([]byte, error) {
+// measuredJSON is the JSON form of a Measured, in which missing metrics are null.
+type measuredJSON struct {
+	Accuracy *float64 `json:"accuracy"`
+	Loss     *float64 `json:"loss"`
+	AUC      *float64 `json:"auc,omitempty"`
+	Backdoor *float64 `json:"backdoor,omitempty"`
+
+	Unmeasured bool `json:"unmeasured,omitempty"`
+}
+
+func (r *Result) measuredJSON(m Measured) measuredJSON {
+	if m.Unmeasured {
+		return measuredJSON{Unmeasured: true}
+	}
+	out := measuredJSON{Loss: &m.Loss, AUC: m.AUC, Backdoor: m.Backdoor}
+	if !r.LossOnly {
+		out.Accuracy = &m.Accuracy
+	}
+	return out
+}
+
+// measurementJSON is the JSON form of a Measurement.
+type measurementJSON struct {
+	Round int `json:"round"`
+	measuredJSON
+	ModelDigest string `json:"model_digest"`
+	Counted     int    `json:"updates"`
+	Spent
+}
+
+func (r *Result) measurementJSON(m Measurement) measurementJSON {
+	return measurementJSON{m.Round, r.measuredJSON(m.Measured), m.ModelDigest, m.Counted, m.Spent}
+}
+
+// MarshalJSON encodes the result as a JSON object, and adds the best round. If Ended is false, the
+// final metrics are null rather than zero.
+func (r Result) MarshalJSON() ([]byte, error) {
 	type plain Result
-	type lossOnly struct {
-		Measurement
-		Accuracy *float64 `json:"accuracy"`
+	type bestJSON struct {
+		measurementJSON
+		Metric string  `json:"metric"`
+		Value  float64 `json:"value"`
 	}
-	out := struct {
+	type complete struct {
 		plain
-		Final  map[string]any `json:"final"`
-		Series []lossOnly     `json:"series"`
-	}{plain: plain(r), Final: map[string]any{"accuracy": nil, "loss": nil}}
-	if r.Ended() {
-		out.Final["loss"] = r.Final.Loss
+		Best *bestJSON `json:"best,omitempty"`
 	}
+	all := complete{plain: plain(r)}
+	if best := r.Best(); best != nil {
+		all.Best = &bestJSON{r.measurementJSON(best.Measurement), best.Metric, best.Value}
+	}
+	if r.Ended() && !r.LossOnly &&
+		!slices.ContainsFunc(r.Series, func(m Measurement) bool { return m.Unmeasured }) {
+		return json.Marshal(all)
+	}
+	withNulls := struct {
+		complete
+		Series []measurementJSON `json:"series"`
+		Final  measuredJSON      `json:"final"`
+	}{complete: all, Series: []measurementJSON{}}
 	for _, m := range r.Series {
-		out.Series = append(out.Series, lossOnly{Measurement: m})
+		withNulls.Series = append(withNulls.Series, r.measurementJSON(m))
 	}
-	return json.Marshal(out)
+	if r.Ended() {
+		withNulls.Final = r.measuredJSON(r.Final)
+	}
+	return json.Marshal(withNulls)
+}
+
+// UnmarshalJSON decodes the output of MarshalJSON. Files of older versions lack the keys loss_only
+// and unmeasured, and have zeros for missing metrics.
+func (r *Result) UnmarshalJSON(b []byte) error {
+	type plain Result
+	if err := json.Unmarshal(b, (*plain)(r)); err != nil {
+		return err
+	}
+	if !r.LossOnly && len(r.Series) > 0 && len(r.Figures) <= 1 &&
+		!slices.ContainsFunc(r.Series,
+			func(m Measurement) bool { return m.Measured != Measured{} }) {
+		for i := range r.Series {
+			r.Series[i].Unmeasured = true
+		}
+		r.Final.Unmeasured = true
+		r.LossOnly = true
+		r.Figures = nil
+	}
+	if _, ok := r.Figures["loss"]; ok && len(r.Figures) == 1 || r.BaselineLoss != nil {
+		r.LossOnly = true
+	}
+	return nil
+}
+
+// Point returns the metrics of an evaluated round as a Point, without its traffic and details.
+func (r *Result) Point(m Measurement) Point {
+	p := Point{Round: m.Round, AUC: m.AUC, Digest: m.ModelDigest, Counted: m.Counted}
+	p.Accuracy, p.Loss = r.accuracyAndLoss(m.Measured)
+	return p
+}
+
+// accuracyAndLoss returns NaN for the values that were not measured.
+func (r *Result) accuracyAndLoss(m Measured) (accuracy, loss float64) {
+	switch {
+	case m.Unmeasured:
+		return math.NaN(), math.NaN()
+	case r.LossOnly:
+		return math.NaN(), m.Loss
+	}
+	return m.Accuracy, m.Loss
 }
 
 // Measured holds a model's metrics on the test set.
@@ -128,6 +215,9 @@ type Measured struct {
 	// target class that the model assigns to that class once the trigger is added. It is nil
 	// without such an attack.
 	Backdoor *float64 `json:"backdoor,omitempty"`
+	// Unmeasured is true if a trainer with its own data evaluated no examples. Accuracy and Loss
+	// are then 0 here, and null in the JSON form of a Result.
+	Unmeasured bool `json:"unmeasured,omitempty"`
 }
 
 // Measurement holds the results of a round that was evaluated.

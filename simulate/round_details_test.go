@@ -100,6 +100,12 @@ choir.serve(`, 1))
 		d[2].Metrics["eval.accuracy"] != .25 || d[2].Metrics["personal.accuracy"] < .5 {
 		t.Errorf("%+v", d)
 	}
+	if own := r.PerNode.Ranked(PersonalModel); len(own) != 4 || own[0].Metrics["eval.f1"] != 1 {
+		t.Errorf("the personal rows lack the evaluator's metrics: %+v", r.PerNode)
+	}
+	if names := r.PerNode.EvaluatorMetrics; len(names) != 1 || names[0] != "eval.f1" {
+		t.Errorf("the evaluator's own metrics are %q", names)
+	}
 }
 
 func TestPredictorWarningsReachEachRound(t *testing.T) {

@@ -99,7 +99,7 @@ type RunConfig struct {
 }
 
 // Point is the state of a run after a round. Accuracy and Loss are NaN if the round was not
-// evaluated. Accuracy is also NaN if the label is a text.
+// evaluated. Accuracy is also NaN if the run has none; see Result.LossOnly.
 type Point struct {
 	Round    int
 	Accuracy float64
@@ -146,9 +146,13 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 		return nil, fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	defer t.trainers.close()
+	x.Data = t.exp.Data // with the default name
 	t.start = time.Now()
 	t.cfg.Stage("training")
 	err = t.keepAfterFailure(t.runRounds(ctx))
+	if err == nil {
+		err = t.repeatLastEvaluation(ctx)
+	}
 	t.result.Version = moduleVersion(debug.ReadBuildInfo())
 	if err != nil {
 		t.result.recordDivergence(err)
@@ -159,19 +163,30 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	if t.resumedRound() < max(t.rounds, 1) {
 		t.trainers.addMetricsTo(r)
 	}
+	var testOutputs []float32
+	var served []NodeResult
 	if t.hasTextLabel() {
 		r.Figures = map[string]float64{"loss": r.Final.Loss}
 		r.Chance = t.rounds > 0 && !t.hasPersonalLayers() && r.Final.Loss >= *r.BaselineLoss
 	} else if !x.usesTrainerData() {
-		r.Figures, err = t.finalMetrics(ctx)
+		r.Figures, testOutputs, err = t.finalMetrics(ctx)
 		// With personal layers, no node uses the federated model as it is.
 		r.Chance = t.rounds > 0 && !t.hasPersonalLayers() && t.atChanceLevel(r.Figures)
 	}
 	if r.Figures != nil {
 		r.Decides = t.task().Figures()[0].Key
-		err = t.addServedMetrics(ctx, r)
-	} else if x.usesTrainerData() && lacksCorrectCounts(r.Series) {
+		served, err = t.addServedMetrics(ctx, r)
+	} else if r.Final.Unmeasured {
+		t.warn(unmeasuredNote)
+	} else if r.LossOnly {
 		r.Figures, r.Decides = map[string]float64{"loss": r.Final.Loss}, "loss"
+		if x.Target.Accuracy > 0 || len(x.Evaluation.RoundsTo) > 0 {
+			t.warn("the evaluator reports no accuracy, so target and evaluation.rounds_to " +
+				"have no effect")
+		}
+	}
+	if err == nil {
+		t.evaluateEveryNode(testOutputs, served)
 	}
 	t.recordPredictions()
 	if err == nil {
@@ -228,7 +243,7 @@ func (t *trial) finishRound(
 	measured, m := round%every == 0 || round == t.rounds || stalled, Measured{}
 	if measured {
 		m, err = t.evaluate(ctx, round, params)
-		if err := cmp.Or(err, checkLoss(m)); err != nil {
+		if err := cmp.Or(err, t.checkLoss(m)); err != nil {
 			return false, &roundError{round, err}
 		}
 		reached = t.exp.Target.Accuracy > 0 && m.Accuracy >= t.exp.Target.Accuracy
@@ -253,11 +268,9 @@ func (t *trial) finishRound(
 		r.Skipped = append(r.Skipped, SkippedRound{round, p.Skipped})
 	}
 	if measured {
-		p.Accuracy, p.Loss, p.AUC = m.Accuracy, m.Loss, m.AUC
-		if t.hasTextLabel() {
-			p.Accuracy = math.NaN()
-		}
 		t.recordMeasurement(&p, m)
+		p.Accuracy, p.Loss = r.accuracyAndLoss(m)
+		p.AUC = m.AUC
 	}
 	if t.cfg.Progress != nil {
 		t.cfg.Progress(p)
@@ -284,6 +297,7 @@ func (t *trial) recordMeasurement(p *Point, m Measured) {
 	t.result.Final = m
 	t.result.Series = append(t.result.Series,
 		Measurement{p.Round, m, p.Digest, p.Counted, t.result.Spent})
+	t.result.LossOnly = t.lacksAccuracy()
 	for _, a := range t.exp.Evaluation.RoundsTo {
 		key := accuracyKey(a)
 		if _, reached := t.result.RoundsTo[key]; m.Accuracy >= a && !reached {

@@ -40,11 +40,23 @@ const (
 	inputsFile = "inputs.json"
 	// tailsFile, inside testbedDir, exists if the run's trees have tail thresholds by default.
 	tailsFile = "tails"
+	// seriesFile, inside testbedDir, exists if the run reads arrays as time series.
+	seriesFile = "series"
 )
 
 // Founded reports whether a run's directory (RunConfig.Dir) contains a saved federation from which
 // the run can be resumed.
 func Founded(dir string) bool { return federation.Exists(filepath.Join(dir, federationDir)) }
+
+// startedWithout reports whether the run continues one that lacks a default of later versions. A
+// run's directory records the default as a marker file, and a snapshot as a flag.
+func (t *trial) startedWithout(marker string, flag func(*Snapshot) bool) bool {
+	if t.result.Fidelity == System && t.cfg.Dir != "" && Founded(t.cfg.Dir) {
+		_, err := os.Stat(filepath.Join(t.cfg.Dir, testbedDir, marker))
+		return err != nil
+	}
+	return t.cfg.Start != nil && !flag(t.cfg.Start)
+}
 
 // openRunDir opens the run's directory, or creates a temporary one.
 func (t *trial) openRunDir() (_ *runDir, err error) {
@@ -78,7 +90,8 @@ func (t *trial) openRunDir() (_ *runDir, err error) {
 		testbed:    filepath.Join(t.cfg.Dir, testbedDir), run: identity, resumed: Founded(t.cfg.Dir),
 		close: func() error { unlock(); return nil },
 	}
-	if err := s.prepare(t.cfg.Dir, t.result.Inputs, t.tails); err != nil {
+	markers := map[string]bool{tailsFile: t.tails, seriesFile: t.data.Steps > 0}
+	if err := s.prepare(t.cfg.Dir, t.result.Inputs, markers); err != nil {
 		unlock()
 		return nil, err
 	}
@@ -90,8 +103,8 @@ func (t *trial) openRunDir() (_ *runDir, err error) {
 }
 
 // prepare rejects a directory that contains unrelated files, and removes any files left by an
-// interrupted start. For a new run, it records the digests of the inputs, and trial.tails.
-func (s *runDir) prepare(dir string, inputs map[string]string, tails bool) error {
+// interrupted start. For a new run, it records the digests of the inputs, and the marker files.
+func (s *runDir) prepare(dir string, inputs map[string]string, markers map[string]bool) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("run in %s: %w", dir, err)
@@ -108,8 +121,10 @@ func (s *runDir) prepare(dir string, inputs map[string]string, tails bool) error
 		return os.MkdirAll(s.testbed, 0o700)
 	}
 	err = errors.Join(os.RemoveAll(s.testbed), os.MkdirAll(s.testbed, 0o700))
-	if err == nil && tails {
-		err = seal.WriteFile(filepath.Join(s.testbed, tailsFile), nil)
+	for name, set := range markers {
+		if err == nil && set {
+			err = seal.WriteFile(filepath.Join(s.testbed, name), nil)
+		}
 	}
 	if err != nil || inputs == nil {
 		return err

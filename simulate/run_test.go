@@ -163,7 +163,7 @@ func TestExperimentsAreRefused(t *testing.T) {
 		{func(x *Experiment) { x.Cohort.Draw, x.Fleet.Stragglers = "numpy", .9 },
 			"stragglers (0.9) leave none of the 5 updates"},
 		{func(x *Experiment) { x.Cohort.Draw = "lots" },
-			`cohort: draw is "lots"; expected seed or numpy`},
+			`cohort: draw is "lots"; expected seed, numpy or size`},
 		{func(x *Experiment) { x.Partition.Nodes = 801 },
 			"801 nodes for 800 examples; expected 1 to 800"},
 		{func(x *Experiment) { x.Partition.Kind = "fair" }, `kind "fair": expected one of`},

@@ -35,18 +35,22 @@ type straggler struct {
 const (
 	selectBySeed  = "seed"
 	selectByNumPy = "numpy"
+	selectBySize  = "size"
 )
 
-// selector returns the selector that s.Draw names.
-func (s CohortSettings) selector() (selector, error) {
-	switch s.Draw {
+// newSelector returns the selector that the setting cohort.draw names.
+func newSelector(t *trial) (selector, error) {
+	draw := t.exp.Cohort.Draw
+	switch draw {
 	case "", selectBySeed:
 		return seedSelector{}, nil
 	case selectByNumPy:
 		return numpySelector{}, nil
+	case selectBySize:
+		return newSizeSelector(t)
 	}
-	return nil, setting.Errorf("cohort.draw", " is %.40q; expected %s or %s", s.Draw, selectBySeed,
-		selectByNumPy)
+	return nil, setting.Errorf("cohort.draw", " is %.40q; expected %s, %s or %s", draw,
+		selectBySeed, selectByNumPy, selectBySize)
 }
 
 // seedSelector samples nodes with the same function as a real federation. The sample is determined

@@ -58,7 +58,7 @@ func (p Point) MarshalJSON() ([]byte, error) {
 	}
 	if !math.IsNaN(p.Accuracy) {
 		l.Accuracy, l.Loss = &p.Accuracy, &p.Loss
-	} else if p.Loss > 0 { // a text label has only a loss
+	} else if !math.IsNaN(p.Loss) {
 		l.Loss = &p.Loss
 	}
 	return json.Marshal(l)

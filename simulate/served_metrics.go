@@ -5,9 +5,12 @@ import (
 	"errors"
 	"slices"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
+	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 
 	"golang.org/x/sync/errgroup"
@@ -16,22 +19,45 @@ import (
 // servedPrefix is the name prefix for the metrics of the personal models that nodes serve.
 const servedPrefix = "served_"
 
+// resolvePersonalise fills in the default of the setting "personalise", and rejects true if the
+// model or the data cannot have personal models. The data must be loaded.
+func (t *trial) resolvePersonalise() error {
+	x := t.exp
+	with := job.FromExperiment(x).Complete(job.Basis{Schema: t.data.Schema, Sequences: true})
+	if err := with.CheckPersonalisable(t.data.Schema); err != nil {
+		return err
+	}
+	if t.data.HasRows() {
+		x.Personalise = with.Personalise
+	} else if x.Personalise != nil && *x.Personalise {
+		return setting.Errorf("personalise", " is true, but personal models need a table, or "+
+			"arrays with at most %d values per example; remove it, or fine-tune with "+
+			"evaluation.personal",
+			schemas.MaxColumns-1)
+	}
+	return nil
+}
+
 // addServedMetrics adds the metrics of the personal models, if personalisation is enabled. Each
-// test row is predicted by the model of its own node.
-func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
-	d := t.data
+// test row is predicted by the model of its own node. It returns each node's results.
+func (t *trial) addServedMetrics(ctx context.Context, r *Result) ([]NodeResult, error) {
+	if on := t.exp.Personalise; on == nil || !*on {
+		return nil, nil
+	}
+	d := t.data.WithRows()
 	m := &model.Model{Network: t.algorithm.Network, Schema: d.Schema, Statistics: d.Statistics,
 		Params: t.lastModel}
-	if on := t.exp.Personalise; on == nil || !*on || d.TrainRows == nil ||
-		!personal.SupportsModel(m) {
-		return nil
+	if !personal.SupportsModel(m) {
+		r.Notes = append(r.Notes, "personalise has no effect, because experiments cannot build "+
+			"personal models from this model's outputs")
+		return nil, nil
 	}
-	validation, test := t.rowsOfNodes()
+	validation, test := t.rowsOfNodes(d)
 	if test == nil {
 		r.Notes = append(r.Notes, "these metrics are for the federated model, although nodes would "+
 			"serve personal models. Personal models cannot be evaluated, because the partition does not "+
 			"assign test rows to nodes")
-		return nil
+		return nil, nil
 	}
 	p := t.predictor(ctx, t.lastModel, serverIndex)
 	outputs, labels := make([][]float32, len(test)), make([][]float32, len(test))
@@ -61,51 +87,54 @@ func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 		})
 	}
 	if err := g.Wait(); err != nil {
-		return err
+		return nil, err
 	}
-	values, err := t.task().Score(slices.Concat(outputs...), slices.Concat(labels...))
+	labelTask := t.task()
+	var rows []NodeResult
+	for node, y := range labels {
+		if node < len(t.parts) || len(y) > 0 {
+			metrics := t.nodeMetrics(labelTask, outputs[node], y)
+			rows = append(rows, t.nodeRow(node, PersonalModel, len(y), metrics))
+		}
+	}
+	values, err := labelTask.Score(slices.Concat(outputs...), slices.Concat(labels...))
 	for _, v := range values {
 		if v.Key == r.Decides || v.Key == "log_loss" {
 			r.Figures[servedPrefix+v.Key] = v.Value
 		}
 	}
-	return err
+	return rows, err
 }
 
 // rowsOfNodes returns the validation rows and the test rows of each node, by node index. Both
 // slices end with one extra element, for the rows of users who have no training rows. The slices
 // are nil if the partition does not assign validation and test rows to nodes.
-func (t *trial) rowsOfNodes() (validation, test [][]schemas.Row) {
-	d := t.data
-	by, isColumn := t.partitioner.(partition.Column)
+func (t *trial) rowsOfNodes(d *dataset.Dataset) (validation, test [][]schemas.Row) {
+	_, isColumn := t.partitioner.(partition.Column)
 	if t.distorter != nil || t.partitionedByOwner() && d.TestOwners == nil {
 		return nil, nil
 	}
-	trains := map[int32]bool{}
-	for _, owner := range d.Columns[d.Natural] {
-		trains[owner] = true
-	}
-	deal := func(rows []schemas.Row, owners []int32) [][]schemas.Row {
-		y, byNode := make([]float32, len(rows)), make([][]schemas.Row, len(t.parts)+1)
-		d.Statistics.RowLabels(rows, y)
-		nodes := t.nodesOf(y, owners)
-		if isColumn && !t.partitionedByOwner() {
-			groups, n := d.Schema.Groups(slices.Concat(d.TrainRows, rows))[by.Name], len(d.TrainRows)
-			if groups == nil {
-				return nil
-			}
-			nodes = t.nodesByGroup(groups[:n], groups[n:])
+	deal := func(
+		rows []schemas.Row, owners []int32, byLabel func([]float32) []int,
+	) [][]schemas.Row {
+		nodes := t.nodesOfClients(rows, owners)
+		if nodes == nil && len(rows) > 0 && isColumn && !t.partitionedByOwner() {
+			return nil
 		}
+		if nodes == nil {
+			y := make([]float32, len(rows))
+			d.Statistics.RowLabels(rows, y)
+			nodes = byLabel(y)
+		}
+		byNode := make([][]schemas.Row, len(t.parts)+1)
 		for i, node := range nodes {
-			if t.partitionedByOwner() && owners != nil && !trains[owners[i]] {
-				node = len(t.parts)
-			}
 			byNode[node] = append(byNode[node], rows[i])
 		}
 		return byNode
 	}
-	if validation = deal(d.ValidationRows, d.ValidationOwners); validation == nil {
+	draw := func(y []float32) []int { return t.nodesOf(y, nil) }
+	if validation = deal(d.ValidationRows, d.ValidationOwners, draw); validation == nil {
 		return nil, nil
 	}
-	return validation, deal(d.TestRows, d.TestOwners)
+	return validation, deal(d.TestRows, d.TestOwners, t.apportion)
 }

@@ -1,9 +1,14 @@
 package simulate
 
 import (
+	"archive/zip"
+	"bytes"
+	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -40,9 +45,47 @@ func TestServedMetricsAreThoseOfPersonalModels(t *testing.T) {
 	if f := with.Figures; f["rmse"] < 2 || !(f["served_rmse"] > .25 && f["served_rmse"] < .5) {
 		t.Errorf("figures %v", f)
 	}
+	n := with.PerNode
+	if n.Metric != "rmse" || n.Examples != ClientExamples ||
+		n.Summaries[PersonalModel].Worst > .5 ||
+		n.Summaries[FederatedModel].Worst < 2.5 || n.WorstTenth(FederatedModel)[0].Client == "s1" ||
+		math.Abs(n.PersonalMetrics()["personal.rmse"]-with.Figures["served_rmse"]) > 1e-4 {
+		t.Errorf("results by node: %+v", n)
+	}
 	x.Personalise = new(false)
 	without, _ := releasedBy(t, x, Math)
 	if _, has := without.Figures["served_rmse"]; has || without.ModelDigest != with.ModelDigest {
 		t.Errorf("switched off: %v", without.Figures)
+	}
+}
+
+// As above, but the examples are arrays.
+func TestArraysArePersonalised(t *testing.T) {
+	t.Parallel()
+	const n = 900
+	rng := rand.New(rand.NewPCG(1, 2))
+	var inputs, labels, clients []float32
+	for i := range n {
+		a := rng.NormFloat64()
+		inputs = append(inputs, float32(a))
+		labels = append(labels, float32(a+3*float64(i%3)+.3*rng.NormFloat64()))
+		clients = append(clients, float32(i%3))
+	}
+	var file bytes.Buffer
+	z := zip.NewWriter(&file)
+	x := Experiment{Rounds: 5, Partition: partition.Settings{Kind: "natural"},
+		Personalise: new(true)}
+	x.Data.Path = filepath.Join(t.TempDir(), "shops.npz")
+	err := errors.Join(writeArray(z, "x", inputs, []int{n, 1}),
+		writeArray(z, "y", labels, []int{n}),
+		writeArray(z, "client", clients, []int{n}), z.Close(),
+		os.WriteFile(x.Data.Path, file.Bytes(), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := resultOf(t, x, RunConfig{})
+	if f := r.Figures; f["rmse"] < 2 || !(f["served_rmse"] > .25 && f["served_rmse"] < .5) ||
+		len(r.PerNode.Ranked(PersonalModel)) != 3 {
+		t.Errorf("metrics %v, results by node %+v", f, r.PerNode)
 	}
 }

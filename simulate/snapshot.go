@@ -20,7 +20,7 @@ import (
 // RunConfig.Start. The resumed run ends with the same model as an uninterrupted run, provided that
 // the custom components (Experiment.Own) are unchanged. A snapshot is rejected if the input files
 // no longer match Result.Inputs. With the Math fidelity, the resumed experiment may have another
-// number of rounds, unless its noise depends on that number.
+// number of rounds, unless its noise or its trainer depends on that number.
 //
 // If the run uses real coordinators and nodes (fidelity: system), a snapshot contains only the
 // result. The coordinators and nodes store the remaining state in RunConfig.Dir.
@@ -31,6 +31,7 @@ type Snapshot struct {
 	identity string    // hash of the experiment and its seed
 	planned  *int      // Experiment.Rounds; nil in snapshots from older versions
 	tails    bool      // see trial.tails
+	series   bool      // whether the run reads arrays as time series; see dataToLoad
 	global   []float32 // parameters of the global model at the end of the round
 	// state that the strategy keeps on the coordinators between rounds
 	state [][]float32
@@ -47,6 +48,7 @@ type Snapshot struct {
 	// nodeStates holds the state that an external trainer keeps for each node. It is nil if the run
 	// has no trainer, and in snapshots from older versions.
 	nodeStates nodeStates
+	scheduled  bool           // see trial.scheduled
 	strategy   *strategyState // nil unless the strategy is external
 }
 
@@ -63,6 +65,7 @@ type snapshotHeader struct {
 	Identity   string `json:"identity"`
 	Planned    *int   `json:"planned_rounds,omitempty"`
 	Tails      bool   `json:"tails,omitempty"`
+	Series     bool   `json:"time_series,omitempty"`
 	Result     Result `json:"result"`
 	Parameters int    `json:"parameters"` // length of each vector in the snapshot
 	State      int    `json:"state"`      // number of server state vectors
@@ -80,6 +83,7 @@ type snapshotHeader struct {
 
 	// StateSizes holds the size in bytes of each node's trainer state, by node index.
 	StateSizes map[int]int `json:"trainer_states,omitzero"`
+	Scheduled  bool        `json:"scheduled,omitempty"`
 	// Strategy describes an external strategy's state, which follows the trainer states.
 	Strategy *strategyState `json:"strategy,omitempty"`
 }
@@ -90,7 +94,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.clientStates)), Async: s.async,
 		Compared: s.bestRound, Steps: s.steps, Differences: s.diffSizes, Planned: s.planned,
-		Tails: s.tails,
+		Tails: s.tails, Series: s.series, Scheduled: s.scheduled,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -185,7 +189,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		// The run uses real coordinators and nodes (fidelity: system). They store the model and all
 		// other state themselves, so the snapshot contains no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
-			diffSizes: h.Differences, tails: h.Tails}, nil
+			diffSizes: h.Differences, tails: h.Tails, series: h.Series}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, errTorn
 	// Reject a header that lists more node state than the body can hold. The check divides, because
@@ -208,7 +212,8 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	}
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 		clientStates: map[int][][]float32{}, steps: h.Steps, diffSizes: h.Differences,
-		nodeStates: states, strategy: h.Strategy, planned: h.Planned, tails: h.Tails}
+		nodeStates: states, strategy: h.Strategy, planned: h.Planned, tails: h.Tails,
+		scheduled: h.Scheduled, series: h.Series}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.clientStates[node] = take(h.Memory)
@@ -320,6 +325,8 @@ func (t *trial) saveSnapshot(s *Snapshot) (err error) {
 		return err
 	}
 	s.diffSizes, s.planned, s.tails = t.diffSizes, new(t.exp.Rounds), t.tails
+	s.scheduled = t.scheduled()
+	s.series = t.data.Steps > 0
 	s.Result = *t.timedResult()
 	if t.validator != nil {
 		s.bestRound = new(t.validator.bestRoundState)

@@ -39,7 +39,7 @@ func newExternalStrategy(t *trial) *externalStrategy {
 func (s *externalStrategy) setUp(ctx context.Context) error {
 	t := s.trial
 	setup := trainer.Setup{Settings: t.exp.Strategy.Settings, Examples: make([]int, len(t.parts))}
-	if !t.exp.usesTrainerData() {
+	if !t.exp.lacksExampleCount() {
 		for i, part := range t.parts {
 			setup.Examples[i] = len(part)
 		}

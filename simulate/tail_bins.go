@@ -1,9 +1,6 @@
 package simulate
 
 import (
-	"os"
-	"path/filepath"
-
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
 )
@@ -18,17 +15,9 @@ func (t *trial) chooseInputs() string {
 		return x.Inputs
 	case schema.Bins() != nil:
 		return schema.Inputs()
-	case t.startedWithoutTails():
+	case t.startedWithout(tailsFile, func(s *Snapshot) bool { return s.tails }):
 		return schemas.InputsBins
 	}
 	t.tails = true
 	return schemas.InputsTailBins
-}
-
-func (t *trial) startedWithoutTails() bool {
-	if t.result.Fidelity == System && t.cfg.Dir != "" && Founded(t.cfg.Dir) {
-		_, err := os.Stat(filepath.Join(t.cfg.Dir, testbedDir, tailsFile))
-		return err != nil
-	}
-	return t.cfg.Start != nil && !t.cfg.Start.tails
 }

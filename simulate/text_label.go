@@ -41,7 +41,7 @@ func (t *trial) checkTextLabel() error {
 		{e.Target.Accuracy > 0, "target.accuracy", noAccuracy},
 		{len(e.Evaluation.RoundsTo) > 0, "evaluation.rounds_to", noAccuracy},
 		{e.Evaluation.Personal != PersonalSettings{}, "evaluation.personal", noAccuracy},
-		{slices.Contains([]string{"shards", "labels", "dirichlet", "dirichlet-equal", "noise"}, kind),
+		{e.Partition.NeedsLabels() || kind == "noise",
 			"partition.kind", "has no classes or numeric features; use iid, natural or column"},
 		{slices.Contains([]string{"label-flip", "backdoor"}, e.Fleet.Liars.Attack),
 			"fleet.liars.attack", "has no classes; use an attack on the updates, such as sign-flip"},
@@ -74,6 +74,7 @@ func (t *trial) evaluateTexts(ctx context.Context, params []float32) (Measured, 
 	if err := g.Wait(); err != nil {
 		return Measured{}, err
 	}
+	t.textScores = out
 	values, err := task.ByKind(schemas.Text).Score(out, set.Y)
 	if err != nil {
 		return Measured{}, err

@@ -81,16 +81,22 @@ type trial struct {
 	saturated  atomic.Int64 // number of update coordinates outside the quantisation range
 	overflowed bool         // true if a masked sum overflowed, which voids the round
 
-	details   RoundDetails // metrics and warnings of the current round
-	testParts [][]int32    // cached result of testExamplesOfNodes
-	evaluated int          // round whose model is being evaluated
-	engine    *syncEngine  // holds the nodes' personal layers; nil with the System fidelity
+	details      RoundDetails  // metrics and warnings of the current round
+	testDivision *testDivision // cached result of divideTestSet
+	evaluated    int           // round whose model is being evaluated
+	engine       *syncEngine   // holds the nodes' personal layers; nil with the System fidelity
+
+	ownRows    []NodeResult // the latest results of measurePersonal
+	textScores []float32    // the trainer's latest scores of the test set, if the label is a text
 }
 
 // newEmptyTrial returns a trial without loading any data or checking any settings.
 func newEmptyTrial(x Experiment, cfg RunConfig) *trial {
 	t := &trial{exp: &x, cfg: cfg, data: x.Own.Data,
 		rounds: cmp.Or(x.Rounds, int(job.DefaultRounds(x.Privacy)))}
+	if x.Own.Data == nil && (x.Architecture.IsExternal() || x.Trainer.IsSet()) {
+		t.exp.Data = x.Data.ForTrainer()
+	}
 	if t.cfg.Stage == nil {
 		t.cfg.Stage = func(string) {}
 	}
@@ -105,8 +111,8 @@ func newEmptyTrial(x Experiment, cfg RunConfig) *trial {
 func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	t := newEmptyTrial(x, cfg)
 	for _, step := range []func() error{t.check, t.load, t.checkTextLabel, t.applyDefaults,
-		t.makeFeatures, t.partitionData,
-		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setUpAggregator, t.reserveExamples,
+		t.makeFeatures, t.checkTrainerPartition, t.partitionData, t.planPrivacy, t.setUpTrainers,
+		t.assignIndices, t.buildAlgorithm, t.setUpAggregator, t.reserveExamples,
 		t.checkPopulation, t.setUpValidator,
 		func() error { return t.privacy.runStatisticsRound() }, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
@@ -126,18 +132,20 @@ func (t *trial) check() error {
 	return cmp.Or(t.exp.check(), t.checkExternalStrategy())
 }
 
-// load reads the data set. It reads nothing if the data is already in memory, or if an external
-// trainer supplies its own data.
+// load reads the data set, unless it is already in memory.
 func (t *trial) load() (err error) {
+	if err := t.exp.checkTrainerData(); err != nil {
+		return err
+	}
 	if t.data != nil {
 		return t.data.Check()
 	}
-	if t.exp.usesTrainerData() {
-		t.data, err = t.exp.placeholderData()
-		return err
+	if t.exp.lacksExampleCount() {
+		t.data = dataset.Uncounted(t.exp.Partition.Nodes)
+		return nil
 	}
 	t.cfg.Stage("reading data")
-	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).LoadRows(t.exp.Data, t.cfg.Seed)
+	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).LoadRows(t.dataToLoad(), t.cfg.Seed)
 	return err
 }
 
@@ -178,6 +186,7 @@ func (t *trial) settings() *fedavg.Settings {
 	if t.trainers != nil {
 		x.Architecture, running = t.trainers.initialParams.Network.Architecture(), t.trainers.runningStats
 	}
+	x.Architecture.Layers = withSteps(x.Architecture.Layers, t.data)
 	s := x.settings()
 	s.Architecture, s.Running = s.Architecture.For(t.data.Schema), running
 	return s
@@ -185,7 +194,9 @@ func (t *trial) settings() *fedavg.Settings {
 
 // buildAlgorithm builds the algorithm from the settings and the experiment's custom components.
 func (t *trial) buildAlgorithm() (err error) {
-	if err := t.exp.CheckLabel(t.data.LabelKind()); err != nil {
+	err = cmp.Or(t.exp.CheckLabel(t.data.LabelKind()), t.checkNamedRecurrent(),
+		t.checkLossSuitsLabels())
+	if err != nil {
 		return err
 	}
 	s := t.settings()
@@ -214,6 +225,18 @@ func (t *trial) buildAlgorithm() (err error) {
 	return cmp.Or(t.algorithm.Check(), capability.Check(family.Part(t.algorithm.Network.Family()),
 		capability.Setting("evaluation.personal.epochs", t.exp.Evaluation.Personal.Epochs > 0,
 			capability.Native)))
+}
+
+// checkLossSuitsLabels rejects a classifier's loss for a numeric label.
+func (t *trial) checkLossSuitsLabels() error {
+	loss := t.exp.Architecture.Loss
+	if t.data.LabelKind() != schemas.Numeric ||
+		loss != "softmax" && loss != "logistic" && loss != "hinge" {
+		return nil
+	}
+	return setting.Errorf("architecture.loss", " is %s, which needs classes, but the labels are "+
+		"amounts; for regression, remove the setting and give the last layer one unit, or else "+
+		"store the labels as integer classes", loss)
 }
 
 // setUpSampler creates the cohort sampler.

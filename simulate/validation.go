@@ -57,7 +57,7 @@ func (t *trial) partitionedByOwner() bool {
 	return ok && cmp.Or(by.Name, t.data.Natural) == t.data.Natural
 }
 
-// nodesOf assigns validation or test rows to nodes, so that each node gets rows that resemble its
+// nodesOf assigns validation rows to nodes, so that each node gets rows that resemble its
 // training examples. Each row goes to the node that holds a randomly picked training example. If
 // the data is partitioned by owner, that example has the same owner as the row. Otherwise it has
 // the same label.

@@ -15,7 +15,7 @@ from flwr.common import Array, ArrayRecord, ConfigRecord, Context, Message, Reco
 from flwr.common.constant import SUPERLINK_NODE_ID
 from flwr.proto.recorddict_pb2 import RecordDict as StoredRecords
 
-from . import _NO_START, Rows, Task, _arrays, _arrays_in, _File, _Flower, _listed, _Tensors
+from . import _NO_START, Rows, Task, _Accuracy, _arrays, _arrays_in, _File, _Flower, _listed, _Tensors
 
 
 def adapter(model: Any, start: object) -> _Flower:
@@ -34,6 +34,13 @@ class Settings(dict[str, Any]):
     def __init__(self, place: str, values: dict[str, Any]) -> None:
         super().__init__(values)
         self.place = place
+
+    def __getitem__(self, key: str) -> Any:
+        Task._indices_read |= key == "indices"
+        return super().__getitem__(key)
+
+    def get(self, key: str, default: Any = None) -> Any:
+        return self[key] if key in self else default
 
     def __missing__(self, key: str) -> Any:
         raise KeyError(f"{key} is not set; add it to {self.place}")
@@ -71,13 +78,17 @@ class WithContext(_Flower):
     def __init__(self, model: Callable[..., Any], start: object) -> None:
         super().__init__(model, start)
         self.call, self.defaults = model, app_config()
-        self.context = self.context_of(Task({"node_settings": {"partition-id": 0, "num-partitions": 1}}))  # of --save
+        saving = {"node_settings": {"partition-id": 0, "num-partitions": 1}, "indices": [0], "test_indices": [0]}
+        self.context = self.context_of(Task(saving))
+
+    def _partition(self, task: Task) -> dict[str, Any]:
+        return {}  # Flower's messages take no arrays in a config, so the context has the indices
 
     def context_of(self, task: Task) -> Context:
         return Context(
             run_id=number_of(task.job),
             node_id=number_of(task.node),
-            node_config=Settings("the node's trainer.settings", task.node_settings),
+            node_config=Settings("the node's trainer.settings", {**task._partition, **task.node_settings}),
             state=serde.recorddict_from_proto(StoredRecords.FromString(self.state)),
             run_config=Settings("the job's settings", {**self.defaults, **task.settings}),
         )
@@ -104,7 +115,7 @@ class ClientFunction(WithContext):
         self.keep_state()
         return examples
 
-    def evaluate(self, task: Task) -> tuple[int, int | None, float]:
+    def evaluate(self, task: Task) -> tuple[int, float | None, float]:
         self.context = self.context_of(task)
         return super().evaluate(task)
 
@@ -223,13 +234,13 @@ class App(WithContext):
         self.keep_state()
         return examples
 
-    def evaluate(self, task: Task) -> tuple[int, int | None, float]:
+    def evaluate(self, task: Task) -> tuple[int, _Accuracy | None, float]:
         if "evaluate.default" not in self.app._registered_funcs:
             return 0, None, 0
         _, examples = self.send("evaluate", ConfigRecord(), task)
         accuracy = metric_like(task.metrics, "accuracy", r"(.*[-_/ ])?acc(uracy)?", most=1)
         loss = metric_like(task.metrics, "loss", r".*loss", most=sys.float_info.max)
-        return examples, None if accuracy is None else round(accuracy * examples), loss or 0
+        return examples, None if accuracy is None else _Accuracy(accuracy), loss or 0
 
 
 def metric_like(metrics: dict[str, Any], name: str, pattern: str, most: float) -> float | None:

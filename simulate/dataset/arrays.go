@@ -112,7 +112,8 @@ func (a *arrayLoader) read(key, path string) (train, test []example, err error) 
 		return nil, nil, err
 	}
 	s := a.settings
-	options := arrays.Options{Label: s.Label, Client: s.By, Size: s.Size, Warn: a.warn}
+	options := arrays.Options{Label: s.Label, Client: s.By, Size: s.Size, Series: s.Series,
+		Warn: a.warn}
 	withTest := 0 // number of files that have x_test
 	for _, split := range []struct {
 		files []arrays.File
@@ -244,10 +245,16 @@ func enumerate(values []string, compare func(a, b string) int) (indices []int32,
 	return indices, names
 }
 
-// setInputs decodes the examples, and scales bytes to [0, 1].
+// setInputs decodes the examples, and scales bytes to [0, 1] unless they are a time series.
 func (a *arrayLoader) setInputs(d *Dataset) error {
 	d.Train = datasets.Set{Input: a.first.Shape, Targets: 1}
 	all, n := slices.Concat(a.train, a.test), d.Train.Values()
+	if a.settings.Series {
+		d.Steps = a.first.Shape[0]
+		if n < schemas.MaxColumns {
+			d.Train.Input = []int{n} // a schema can describe only flat features
+		}
+	}
 	if err := arrays.CheckMemory(4 * int64(len(all)) * int64(n)); err != nil {
 		return err
 	}
@@ -271,7 +278,7 @@ func (a *arrayLoader) setInputs(d *Dataset) error {
 	case a.first.Encoded:
 		a.scaleImages(all, x, n)
 	// Bytes that are all 0 or 1 are binary features, not dark pixels.
-	case a.first.Bytes && !within(x, 0, 1):
+	case a.first.Bytes && d.Steps == 0 && !within(x, 0, 1):
 		for i := range x {
 			x[i] *= 1. / 255
 		}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers/arrays"
 	"choir.example/internal/data/schemas"
@@ -31,7 +32,8 @@ func (a *arrayLoader) setLabels(d *Dataset) error {
 	d.Schema = d.arraySchema(label)
 	if d.Schema == nil && label.Kind == schemas.Numeric {
 		return fmt.Errorf("float labels select regression, which needs at most %d features, or grey "+
-			"or RGB images with pixels as uint8 or from 0 to 1", schemas.MaxColumns-1)
+			"or RGB images with pixels as uint8 or from 0 to 1, or time series and a recurrent "+
+			"first layer", schemas.MaxColumns-1)
 	}
 	shift, scale := 0., 1.
 	if d.Schema != nil {
@@ -43,6 +45,10 @@ func (a *arrayLoader) setLabels(d *Dataset) error {
 		}
 		if label.Kind == schemas.Numeric {
 			shift, scale = d.Statistics.TargetScale()
+		}
+		if d.Steps > 0 && d.Schema.Features() < d.Train.Values() {
+			a.warn(fmt.Sprintf("the series are too long for choir predict; to get a label from "+
+				"the saved model, multiply its output by %g and add %g", scale, shift))
 		}
 	}
 	targets := make([]float32, len(y))
@@ -102,13 +108,17 @@ func (a *arrayLoader) parseLabels() (y []float64, c schemas.Column, err error) {
 }
 
 // arraySchema returns a schema whose features are exactly the data set's inputs. It returns nil if
-// there is none, as for normalised images.
+// there is none, as for normalised images. Regression cannot do without the label's statistics, so
+// time series that are too long for a schema get one with only their first value.
 func (d *Dataset) arraySchema(label schemas.Column) *schemas.Schema {
 	s := &schemas.Schema{Name: arraysName, Unit: "example", Label: label.Name}
 	inputs := schemas.InputsStandard
 	switch shape := d.Train.Input; {
 	case len(shape) == 1 && shape[0] < schemas.MaxColumns:
 		s.Columns, inputs = featureColumns(shape[0], d.Train.X, d.Test.X), schemas.InputsRaw
+	case d.Steps > 0 && label.Kind == schemas.Numeric:
+		s.Columns = featureColumns(1, d.Train.X)
+		inputs = schemas.InputsRaw
 	case len(shape) == 3 && within(d.Train.X, 0, 1):
 		s.Image = shape
 		s.Columns = []schemas.Column{{Name: "image", Kind: schemas.Image, Shape: shape, Required: true}}
@@ -148,7 +158,7 @@ func arrayRows(s *schemas.Schema, set *datasets.Set, y []float64, step int) (row
 	n, width := set.Values(), s.Values()
 	for i := 0; i < len(y); i += step {
 		row := make(schemas.Row, width)
-		for k := 0; k < n && s.Image == nil; k++ {
+		for k := 0; k < width-1 && s.Image == nil; k++ {
 			row[k] = float64(set.X[i*n+k])
 		}
 		row[width-1] = y[i]
@@ -157,11 +167,36 @@ func arrayRows(s *schemas.Schema, set *datasets.Set, y []float64, step int) (row
 	return rows
 }
 
+// HasRows reports whether WithRows returns a data set with table rows.
+func (d *Dataset) HasRows() bool {
+	return d.TrainRows != nil || d.arrayLabels != nil && d.Schema != nil && d.Schema.Image == nil &&
+		d.Schema.Features() == d.Train.Values()
+}
+
+// WithRows returns a copy of flat arrays that has their examples as table rows too. It returns any
+// other data set unchanged.
+func (d *Dataset) WithRows() *Dataset {
+	if d.TrainRows != nil || !d.HasRows() {
+		return d
+	}
+	e := *d
+	n := d.Train.Len()
+	e.TrainRows = arrayRows(d.Schema, &d.Train, d.arrayLabels[:n], 1)
+	e.TestRows = arrayRows(d.Schema, &d.Test, d.arrayLabels[n:], 1)
+	e.ValidationRows = e.TestRows
+	e.ValidationOwners = e.TestOwners
+	return &e
+}
+
 // arraysWithInputs implements WithInputs for arrays. Their standard inputs are the stored values.
 // Other encodings, such as the bins of trees, are computed from rows.
 func (d *Dataset) arraysWithInputs(view *schemas.Schema) (*Dataset, error) {
 	if view.Image != nil || view.Inputs() == schemas.InputsStandard || schemas.IsRaw(view) {
 		return d, nil
+	}
+	if d.Steps > 0 {
+		return nil, setting.Errorf("inputs", " is %s, but a recurrent first layer reads a time "+
+			"series as it is stored; remove the setting", view.Inputs())
 	}
 	e, n := *d, d.Train.Len()
 	e.TrainRows = arrayRows(view, &d.Train, d.arrayLabels[:n], 1)

@@ -95,7 +95,7 @@ func TestArrayRefusals(t *testing.T) {
 		"array y is NaN":                       {Path: "nan-label.npz"},
 		"array y: an object array is a pickle": {Path: "object.npz"},
 		`the dtype is "<c16"`:                  {Path: "complex.npz"},
-		"argmax":                               {Path: "one-hot.npz"},
+		"add a trainer":                        {Path: "one-hot.npz"},
 		"range from -1 to 1":                   {Path: "negative.npz"},
 		`no array x, only ["arr_0"`:            {Path: "unnamed.npz"},
 		"x_test has non-uint8":                 {Path: "mixed.npz"},

@@ -28,6 +28,8 @@ import (
 type DataSettings struct {
 	// Name of the data set, one of DataSets. The default is "rows" (your own file) if a schema is
 	// given, "arrays" (.npz or Parquet images) if only a path is given, and "shoppers" otherwise.
+	// With a trainer, it is "trainer" (data that the trainer reads itself) unless choir can read
+	// the examples.
 	Name string `json:"name,omitempty" yaml:"name"`
 	// Path of the data file, or of a directory with a published data set or one file per client.
 	Path string `json:"path,omitempty" yaml:"path"`
@@ -36,16 +38,20 @@ type DataSettings struct {
 	Test string `json:"test,omitempty" yaml:"test"`
 	// For the "rows" data set: the schema file, which describes the columns.
 	Schema string `json:"schema,omitempty" yaml:"schema"`
-	// For "rows" and "arrays": the column that identifies each row's owner. A "natural" partition
-	// groups the rows by this column. The column does not have to be used in the schema.
+	// For "rows", "arrays" and "trainer": the column that identifies each row's owner. A "natural"
+	// partition groups the rows by this column. The column does not have to be used in the schema.
 	By string `json:"by,omitempty" yaml:"by"`
 	// For the "rows" data set: format options that cannot be detected from the file.
 	Read data.Options `json:"read,omitzero" yaml:"read"`
 	// For the "arrays" data set: the column or array to predict. The default is y in a .npz file. In
-	// Parquet, it is the column named label, or the only candidate.
+	// Parquet, it is the column named label, or the only candidate. For "trainer": the array of
+	// classes that partitions use.
 	Label string `json:"label,omitempty" yaml:"label"`
 	// For the "arrays" data set: resize Parquet images to this height and width.
 	Size int `json:"size,omitempty" yaml:"size" usual:"the stored size"`
+	// Series makes the "arrays" data set read time series. An experiment derives it from its
+	// architecture.
+	Series bool `json:"-" yaml:"-"`
 
 	// Length of an example. The default is 80 characters (tinyshakespeare), 192 n-grams (banking77)
 	// or 20 products (online-retail, purchases).
@@ -74,7 +80,8 @@ type DataSettings struct {
 	// For fedprox-synthetic: give all devices the same data distribution.
 	IID bool `json:"iid,omitempty" yaml:"iid"`
 	// Number of examples to generate, of which a fifth are used for testing. The default is 2000
-	// for the "blobs" data set, and 20,000 sessions for "shop".
+	// for the "blobs" data set, and 20,000 sessions for "shop". For "trainer": the number of
+	// examples that the trainer has.
 	Examples int `json:"examples,omitempty" yaml:"examples" usual:"which depends on the data set"`
 	// For the "blobs" data set: the number of features. The default is 20.
 	Features int `json:"features,omitempty" yaml:"features" usual:"20"`
@@ -112,12 +119,17 @@ type Dataset struct {
 	Natural string // column that identifies each example's owner; empty if unknown
 	// Tables holds the size of each embedding table, for architectures whose inputs are ids.
 	Tables []int
+	// Steps is the length of the time series that the "arrays" data set holds, or 0. A series that
+	// a schema can describe is a flat vector, one step after another.
+	Steps int
 	// TestHas lists, for each test example, the items that its owner already has. Recommenders
 	// exclude these items. It may be nil.
 	TestHas [][]int32
 	// TestOwners holds the id of each test example's owner. The training examples use the same ids,
 	// in Columns[Natural]. TestOwners is nil if the owners are unknown.
 	TestOwners []int32
+
+	Trainer *TrainerData // nil unless a trainer reads the examples itself
 
 	Schema *schemas.Schema // nil unless a schema describes the examples
 	// TrainRows and TestRows are the table rows from which Train and Test were computed. They are
@@ -206,6 +218,8 @@ var dataSets = map[string]datasetInfo{
 	"rows":              {[]string{"path", "test", "schema", "by", "read"}, nil, always, loadUserRows},
 
 	arraysName: {[]string{"path", "test", "by", "label", "size"}, nil, lacksTestArrays, loadArrays},
+
+	TrainerName: {[]string{"path", "examples", "by", "label"}, nil, never, loadTrainerData},
 }
 
 // DataSets returns the sorted names of all data sets.
@@ -293,6 +307,9 @@ func exists(path string) bool {
 func (d *Dataset) Examples() partition.Examples {
 	x := partition.Examples{Labels: make([]int32, d.Train.Len()), Classes: 1, Columns: d.Columns,
 		Natural: d.Natural}
+	if d.Trainer != nil && d.Trainer.NoLabels != nil {
+		return x
+	}
 	if d.Train.Targets == 1 && d.LabelKind() != schemas.Numeric && d.LabelKind() != schemas.Text {
 		x.Classes = max(d.Train.Classes, 2)
 		for i, y := range d.Train.Y {
@@ -304,7 +321,7 @@ func (d *Dataset) Examples() partition.Examples {
 
 // Check returns an error if the data set cannot be used for training and testing.
 func (d *Dataset) Check() error {
-	if d.Train.Len() == 0 || d.Test.Len() == 0 {
+	if d.Train.Len() == 0 || d.Test.Len() == 0 && d.Trainer == nil {
 		return fmt.Errorf("the data set has %d training and %d test examples; expected at least "+
 			"1 of each",
 			d.Train.Len(), d.Test.Len())

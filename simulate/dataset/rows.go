@@ -142,7 +142,7 @@ func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, e
 // paper describes.
 func loadSynthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	var train, test datasets.Set
-	var devices []int32
+	var devices samples.Owners
 	var err error
 	switch {
 	case s.IID && (s.Alpha != 0 || s.Beta != 0):
@@ -150,12 +150,12 @@ func loadSynthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			errors.New("iid gives all devices the same distribution, so it cannot be combined with alpha "+
 				"or beta; remove either iid, or alpha and beta"))
 	case s.Path != "":
-		train, test, devices, _, err = samples.LEAF(s.Path)
+		train, test, devices, err = samples.LEAF(s.Path)
 	default:
 		train, test, devices, err = samples.FedProxSynthetic(s.Alpha, s.Beta, s.IID, seed)
 	}
-	return &Dataset{Train: train, Test: test, Columns: map[string][]int32{"device": devices},
-		Natural: "device"}, err
+	return &Dataset{Train: train, Test: test, Columns: map[string][]int32{"device": devices.Train},
+		Natural: "device", TestOwners: devices.Test, names: devices.Names}, err
 }
 
 // generateBlobs generates clusters of points, and uses a fifth of the points for testing.

@@ -366,7 +366,8 @@ func TestAMaskedJobMakesItsOwnBacktest(t *testing.T) {
 				s.importShift(10)
 				// In a recurring job, a trial on the shifted rows would race with the check of
 				// release 1.
-				req := s.fromFiles(impersonal, withMasks, change, func(d *job.Description) { d.Every = 0 })
+				req := s.fromFiles(impersonal, withMasks, change,
+					func(d *job.Description) { d.Every = 0 })
 				req.Spec.Differences = jobspec.CanUseDifferences(req.Spec)
 				req.WantsBacktest = true
 				s.send(req)

@@ -87,6 +87,11 @@ func defaultMinSize(minSize, examples, nodes int) int {
 	return min(10, max(1, examples/nodes/4))
 }
 
+// NeedsLabels reports whether the kind of partition divides the examples by class.
+func (s Settings) NeedsLabels() bool {
+	return slices.Contains([]string{"shards", "labels", "dirichlet", "dirichlet-equal"}, s.Kind)
+}
+
 // Kinds returns the sorted names of all kinds of partition.
 func Kinds() []string { return slices.Sorted(maps.Keys(kinds)) }
 

@@ -61,7 +61,7 @@ func (r *Report) Figures() (all []Figure) {
 		if seen[file]++; seen[file] > 1 {
 			file += fmt.Sprintf("-%d", seen[file])
 		}
-		for _, name := range limited(p.metrics()) {
+		for _, name := range limited(r.plotOrder(p.metrics())) {
 			if !classifies && (name == "accuracy" || name == "loss" && !onlyLoss) {
 				continue
 			}
@@ -82,6 +82,14 @@ func (r *Report) Figures() (all []Figure) {
 		}
 	}
 	return all
+}
+
+// plotOrder puts the loss and the evaluator's metrics first if the runs have no accuracy.
+func (r *Report) plotOrder(names []string) []string {
+	if r.OnlyLoss() {
+		return r.leadingFirst(names)
+	}
+	return names
 }
 
 // Partitions returns charts of how the examples are partitioned among nodes. It uses the first seed

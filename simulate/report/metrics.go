@@ -36,6 +36,12 @@ func (r *Run) finalMetrics(average int) map[string]float64 {
 		all[personalAccuracy], all["personal.global_accuracy"] = p.Own.Mean, p.Global.Mean
 		all["personal.deviation"], all["personal.worst"] = p.Own.Deviation, p.Own.Worst
 	}
+	for name, v := range f.PerNode.PersonalMetrics() {
+		if _, ok := all[name]; ok {
+			all[name] = v // the released round's values may come from earlier personal layers
+		}
+	}
+	maps.Copy(all, r.nodeSummaries())
 	maps.Copy(all, f.Figures)
 	for _, name := range measuredNames {
 		if v, ok := r.measured(f.Final, name); ok && f.Ended() {
@@ -49,6 +55,10 @@ func (r *Run) finalMetrics(average int) map[string]float64 {
 		if average > 1 && from < len(rounds) {
 			all[name], _ = eval.MeanStdDev(values[from:])
 		}
+	}
+	if best := f.Best(); best != nil {
+		all[bestPrefix+best.Metric] = best.Value
+		all[BestRound] = float64(best.Round)
 	}
 	for key, round := range f.RoundsTo {
 		level, _ := strconv.ParseFloat(key, 64) // the run formatted it
@@ -84,6 +94,7 @@ var measuredNames = []string{"accuracy", "auc", "loss", "backdoor"}
 // measured returns one of the metrics in m, if it is meaningful for the run's task.
 func (r *Run) measured(m simulate.Measured, name string) (value float64, ok bool) {
 	switch {
+	case m.Unmeasured:
 	case name == "accuracy":
 		return m.Accuracy, r.classifies()
 	case name == "loss":
@@ -134,21 +145,22 @@ func (r *Report) metricNames() (names []string) {
 			delete(all, name)
 		}
 	}
-	return append(names, slices.SortedStableFunc(slices.Values(slices.Sorted(maps.Keys(all))),
-		compareNatural)...)
+	rest := slices.SortedStableFunc(slices.Values(slices.Sorted(maps.Keys(all))), compareNatural)
+	return append(names, r.leadingFirst(rest)...)
 }
 
-// Others returns the sorted keys of the runs' additional metrics. These come from the task, the
+// Others returns the keys of the runs' additional metrics. These come from the task, the
 // trainer, the strategy, validation and personal models.
 func (r *Report) Others() []string {
 	names := slices.DeleteFunc(r.metricNames(), func(name string) bool {
 		if name == "loss" {
 			return !r.anyRun((*Run).onlyLoss) || r.Classifies()
 		}
-		return name == "perplexity" || slices.Contains(measuredNames, name)
+		return name == "perplexity" || slices.Contains(measuredNames, name) ||
+			strings.HasPrefix(name, nodesPrefix)
 	})
 	slices.Sort(names)
-	return names
+	return r.leadingFirst(names)
 }
 
 func (r *Report) anyRun(is func(*Run) bool) bool {
@@ -167,10 +179,7 @@ func (r *Report) Classifies() bool {
 	})
 }
 
-func (r *Run) classifies() bool {
-	_, ok := r.Result.Figures["accuracy"]
-	return ok || r.Result.Figures == nil && r.Result.BaselineLoss == nil
-}
+func (r *Run) classifies() bool { return r.Result.Classifies() }
 
 // OnlyLoss reports whether the runs use external trainers that report a loss but no accuracy.
 func (r *Report) OnlyLoss() bool {
@@ -178,10 +187,7 @@ func (r *Report) OnlyLoss() bool {
 		!r.anyRun(func(run *Run) bool { return run.Result.Figures != nil && !run.onlyLoss() })
 }
 
-func (r *Run) onlyLoss() bool {
-	_, ok := r.Result.Figures["loss"]
-	return ok && len(r.Result.Figures) == 1 || r.Result.BaselineLoss != nil
-}
+func (r *Run) onlyLoss() bool { return r.Result.LossOnly }
 
 // Other returns the named metric's mean and range across the setup's runs, which differ in their
 // seed. The name must be one that Report.Others returns. All fields are NaN if the runs do not have
@@ -232,6 +238,12 @@ func (r *Report) PersonalNote() string {
 
 // metricTitle turns a metric key into a display name. Names that a script chose keep their form.
 func metricTitle(name string) string {
+	if metric, ok := strings.CutPrefix(name, bestPrefix); ok {
+		return "best " + metric
+	}
+	if strings.HasPrefix(name, nodesPrefix) {
+		return nodeSummaryTitle(name)
+	}
 	if strings.Contains(name, ".") && !strings.HasPrefix(name, "personal.") {
 		return name
 	}

@@ -25,6 +25,7 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"metric":  func(s Spread) string { return nonBreaking(formatSpread(s, format.Metric)) },
 	"used":    (*Report).rankedAccuracy,
 	"titled":  metricTitle,
+	"tenths":  (*Setup).namedTenths,
 	"bytes":   func(s Spread) string { return formatBytes(s.Mean) },
 	"seconds": func(s *Setup) string { return fmt.Sprintf("%.1f", s.seconds()) },
 }).Parse(pageText))
@@ -104,7 +105,7 @@ func (s *Setup) Guess() (words string) {
 	if loss := s.Runs[0].Result.BaselineLoss; loss != nil {
 		return "The untuned model (round 0) has a loss of " + format.Metric(*loss)
 	}
-	if p := s.Runs[0].Picture; p != nil {
+	if p := s.Runs[0].Picture; p != nil && !s.Runs[0].onlyLoss() {
 		if name, share := p.Commonest(); share > 0 {
 			return fmt.Sprintf("Always predicting \u201c%s\u201d gives an accuracy of about %s",
 				name, format.Metric(share))
@@ -155,6 +156,10 @@ func (r *Report) WritePage(w io.Writer) error {
 	for _, f := range r.Figures() {
 		figures = append(figures, template.HTML(f.SVG)) // safe: package plot escapes all text
 	}
+	var nodeFigures []template.HTML
+	for _, f := range r.NodeFigures() {
+		nodeFigures = append(nodeFigures, template.HTML(f.SVG))
+	}
 	type picture struct {
 		SVG template.HTML
 		Of  string
@@ -170,8 +175,8 @@ func (r *Report) WritePage(w io.Writer) error {
 	others := slices.DeleteFunc(r.Others(), func(name string) bool { return name == personalAccuracy })
 	err := page.Execute(w, map[string]any{"R": r, "Figures": figures, "Runs": runs,
 		"Others": limited(others), "SameHoldout": r.sameHoldout(), "Personal": r.PersonalNote(),
-		"LacksCurves": r.anyRun((*Run).lacksCurves),
-		"Style":       template.CSS(plot.PageStyle + plot.Style), "Partitions": partitions})
+		"LacksCurves": r.anyRun((*Run).lacksCurves), "NodeFigures": nodeFigures,
+		"Style": template.CSS(plot.PageStyle + plot.Style), "Partitions": partitions})
 	if err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}
@@ -238,7 +243,7 @@ func (r *Run) row(s *Setup, settings, metrics []string) []string {
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	f := r.Result
 	accuracy, loss, auc := "", "", "" // These cells stay empty for a run that did not finish.
-	if f.Ended() {
+	if f.Ended() && !f.Final.Unmeasured {
 		accuracy, loss = number(f.Final.Accuracy), number(f.Final.Loss)
 		// The primary metric is the loss if an external trainer reports no accuracy. Leave the
 		// accuracy cell empty in that case.

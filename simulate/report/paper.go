@@ -47,8 +47,13 @@ func (r *Report) isMain(name string) bool {
 	switch name {
 	case "personal.deviation", "personal.worst", "personal.global_accuracy":
 		return false
+	case BestRound:
+		return false
 	case "accuracy", "loss", "auc":
 		return true
+	}
+	if strings.HasPrefix(name, nodesPrefix) {
+		return r.isFairnessMetric(name)
 	}
 	ofTask := r.anyRun(func(run *Run) bool {
 		_, ok := run.Result.Figures[name]
@@ -72,6 +77,9 @@ func (r *Report) paperTable(metrics []string) *paperTable {
 		head = append(head, metricTitle(name))
 	}
 	t := &paperTable{rows: [][]string{head}, labels: len(keys), caption: r.caption()}
+	if slices.ContainsFunc(metrics, isOfBestRound) {
+		t.caption += " " + r.BestNote()
+	}
 	for _, s := range r.Setups {
 		var row []string
 		for _, key := range keys {
@@ -137,11 +145,7 @@ func (s *Setup) paperCells(metrics []string) []string {
 				values = append(values, v)
 			}
 		}
-		cell := meanAndDeviation(values)
-		if len(values) > 0 && len(values) < len(runs) {
-			cell += fmt.Sprintf(" (n=%d)", len(values))
-		}
-		cells = append(cells, cell)
+		cells = append(cells, meanAndDeviation(values)+s.fewerSeeds(len(values)))
 	}
 	return cells
 }
@@ -153,9 +157,6 @@ func meanAndDeviation(values []float64) string {
 		return "–"
 	}
 	mean, deviation := eval.MeanStdDev(values)
-	if slices.Min(values) == slices.Max(values) {
-		deviation = 0 // exponent notation would show the rounding error
-	}
 	verb := "%.4f"
 	if size := max(math.Abs(mean), deviation); size > 0 && size < 1e-3 || size >= 1e6 {
 		verb = "%.2e"

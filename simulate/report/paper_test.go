@@ -42,13 +42,15 @@ func TestTablesForAPaper(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkContains(t, markdown, `| strategy | seeds | personal accuracy | accuracy | loss | server.gap |
-|---|--:|--:|--:|--:|--:|
-| fedavg | 3 (1 diverged) | – | 0.6000 ± 0.1000 | 0.4000 ± 0.1000 | – |
-| fedper | 1 | 0.9000 | 0.2000 | 0.8000 | – |
-| my_r\&d.py | 2 | – | 0.8000 ± 0.0000 | 0.2000 ± 0.0000 | -1.00e-08 (n=1) |
+	checkContains(t, markdown,
+		`| strategy | seeds | personal accuracy | accuracy | loss | best accuracy | server.gap |
+|---|--:|--:|--:|--:|--:|--:|
+| fedavg | 3 (1 diverged) | – | 0.6000 ± 0.1000 | 0.4000 ± 0.1000 | 0.6000 ± 0.1000 | – |
+| fedper | 1 | 0.9000 | 0.2000 | 0.8000 | 0.2000 | – |
+| my_r\&d.py | 2 | – | 0.8000 ± 0.0000 | 0.2000 ± 0.0000 | 0.8000 ± 0.0000 | -1.00e-08 (n=1) |
 `)
-	checkContains(t, latex, "{lrrrrr}\n\\toprule\n", `my\_r\&d.py & 2 & -- & 0.8000 $\pm$ 0.0000 &`,
+	checkContains(t, latex, "{lrrrrrr}\n\\toprule\n",
+		`my\_r\&d.py & 2 & -- & 0.8000 $\pm$ 0.0000 &`,
 		`$-$1.00$\times10^{-8}$ (n=1) \\`)
 	markdown, _, _ = compared().Tables("loss", "accuracy")
 	checkContains(t, markdown, "| seeds | loss | accuracy |\n")
@@ -127,7 +129,7 @@ func TestLongListsOfMetricsAreCompleteOnlyInCSV(t *testing.T) {
 	}
 	r.Result.Details = []simulate.RoundDetails{{Round: 1, Metrics: metrics}}
 	text := outputs(t, r)
-	checkContains(t, text, ",server.a.999,", "| server.max_w |", "24 of the 1003 metrics")
+	checkContains(t, text, ",server.a.999,", "| server.max_w |", "24 of the 1005 metrics")
 	if n := strings.Count(text, "server.a.999"); n != 1 {
 		t.Errorf("the last item appears %d times", n)
 	}
@@ -144,9 +146,11 @@ func TestMetricsAndWarningsReachPageAndCSV(t *testing.T) {
 	checkContains(t, page.String(), "<th>personal accuracy</th>", "<th>server.gap</th>",
 		"two: server.gap", "=odd (seed 0) (round 2)",
 		"best setup: two strategy=fedper")
-	for _, table := range []string{results.String(), rounds.String()} {
-		checkContains(t, table, ",warnings,personal.accuracy,server.gap\n", ",0.9,\n", ",'=odd,,-1e-08\n")
-	}
+	checkContains(t, results.String(),
+		",warnings,personal.accuracy,best.accuracy,best.round,server.gap\n", ",0.9,0.2,1,\n",
+		",'=odd,,0.8,2,-1e-08\n")
+	checkContains(t, rounds.String(), ",warnings,personal.accuracy,server.gap\n", ",0.9,\n",
+		",'=odd,,-1e-08\n")
 	if !slices.ContainsFunc(r.Figures(), func(f Figure) bool { return f.File == "two-server-gap" }) {
 		t.Error("the strategy's metric has no figure")
 	}

@@ -76,7 +76,7 @@ func New(runs []Run) *Report {
 			s.final[run.Result] = run.finalMetrics(run.Experiment.Evaluation.Average)
 		}
 	}
-	if n := len(r.metricNames()); n > maxShown {
+	if n := len(r.metricNames()) - len(r.NodeSummaryNames()); n > maxShown {
 		r.warnings = append(r.warnings, fmt.Sprintf("figures and tables show at most %d of the %d "+
 			"metrics; the CSV files have all, and simulate report --metrics selects columns", maxShown, n))
 	}
@@ -329,10 +329,12 @@ func (s *Setup) Diverged() string {
 }
 
 // Accuracy returns the final accuracy, averaged over the last rounds if the experiment sets
-// evaluation.average.
+// evaluation.average. It is NaN if the runs have no accuracy.
 func (s *Setup) Accuracy() Spread {
-	return s.spreadOf(func(r *Run) (float64,
-		bool) {
+	return s.spreadOf(func(r *Run) (float64, bool) {
+		if r.onlyLoss() {
+			return 0, false
+		}
 		return r.meanOfLastRounds(func(m simulate.Measured) float64 { return m.Accuracy })
 	})
 }
@@ -382,12 +384,12 @@ func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64
 	from := series[len(series)-1].Round - max(r.Experiment.Evaluation.Average, 1)
 	n := 0
 	for _, m := range series {
-		if m.Round > from {
+		if m.Round > from && !m.Unmeasured {
 			mean += of(m.Measured)
 			n++
 		}
 	}
-	return mean / float64(n), true
+	return mean / float64(n), n > 0
 }
 
 // Averages returns the number of final rounds over which the report's metrics are averaged, as

@@ -287,8 +287,8 @@ func TestCSV(t *testing.T) {
 	if err != nil || len(rows) != 3 {
 		t.Fatalf("%v: %v", rows, err)
 	}
-	if got := strings.Join(rows[2],
-		" "); got != "two epochs=2 learning_rate=0.3 1 math 2 1.5 0.75 0.25 20 0 digest1   2 0.3 0 0 " {
+	want := "two epochs=2 learning_rate=0.3 1 math 2 1.5 0.75 0.25 20 0 digest1   2 0.3 0 0  0.75 2"
+	if got := strings.Join(rows[2], " "); got != want {
 		t.Errorf("%s", got)
 	}
 }

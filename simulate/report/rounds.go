@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 
 	"choir.example/simulate"
@@ -35,11 +34,7 @@ func (r *Run) initialPoint() []simulate.Point {
 	if len(f.Series) == 0 || f.Series[0].Round != 0 {
 		return nil
 	}
-	m := f.Series[0]
-	p := simulate.Point{Accuracy: m.Accuracy, Loss: m.Loss, AUC: m.AUC, Digest: m.ModelDigest}
-	if f.BaselineLoss != nil {
-		p.Accuracy = math.NaN()
-	}
+	p := f.Point(f.Series[0])
 	if len(f.Details) > 0 && f.Details[0].Round == 0 {
 		p.Details = &f.Details[0]
 	}

@@ -34,32 +34,51 @@ type leafUser struct {
 	Y []float32   `json:"y"`
 }
 
+// Owners holds the number of the user or device that each example belongs to.
+type Owners struct {
+	Train, Test []int32
+	Names       []string // by number; nil if the owners have no names
+}
+
 // LEAF reads a data set that is partitioned by user, in LEAF's JSON layout (Caldas et al. 2018).
 // The file may be compressed with gzip. It holds one object with the keys "train" and "test". Each
 // of these has the keys "users", "num_samples" and "user_data". In a user's data, "x" is a list of
 // equal-length feature vectors, and "y" is a list of classes numbered from 0.
 //
-// Examples are returned in the order in which the users are listed. For each training example,
-// `owners` holds the index of its user in `users`.
-func LEAF(path string) (train, test datasets.Set, owners []int32, users []string, err error) {
+// Examples are returned in the order in which the users are listed.
+func LEAF(path string) (train, test datasets.Set, owners Owners, err error) {
 	f, err := readLEAF(path)
 	if err != nil {
-		return datasets.Set{}, datasets.Set{}, nil, nil, fmt.Errorf("%s: %w", path, err)
+		return datasets.Set{}, datasets.Set{}, Owners{}, fmt.Errorf("%s: %w", path, err)
 	}
-	if train, owners, err = f.Train.set(); err != nil {
-		return datasets.Set{}, datasets.Set{}, nil, nil, fmt.Errorf("%s: train: %w", path, err)
+	if train, owners.Train, err = f.Train.set(); err != nil {
+		return datasets.Set{}, datasets.Set{}, Owners{}, fmt.Errorf("%s: train: %w", path, err)
 	}
-	if test, _, err = f.Test.set(); err != nil {
-		return datasets.Set{}, datasets.Set{}, nil, nil, fmt.Errorf("%s: test: %w", path, err)
+	if test, owners.Test, err = f.Test.set(); err != nil {
+		return datasets.Set{}, datasets.Set{}, Owners{}, fmt.Errorf("%s: test: %w", path, err)
 	}
 	if train.Input[0] != test.Input[0] {
-		return datasets.Set{}, datasets.Set{}, nil, nil,
+		return datasets.Set{}, datasets.Set{}, Owners{},
 			fmt.Errorf("%s: training examples have %d values, but test examples have %d",
 				path, train.Input[0], test.Input[0])
 	}
 	classes := max(train.Classes, test.Classes, 2)
 	train.Classes, test.Classes = classes, classes
-	return train, test, owners, f.Train.Users, nil
+	// The splits may list their users in different orders, and some users may be in only one.
+	owners.Names = f.Train.Users
+	numbers := map[string]int32{}
+	for i, name := range owners.Names {
+		numbers[name] = int32(i)
+	}
+	for i, user := range owners.Test {
+		name := f.Test.Users[user]
+		if _, known := numbers[name]; !known {
+			numbers[name] = int32(len(owners.Names))
+			owners.Names = append(owners.Names, name)
+		}
+		owners.Test[i] = numbers[name]
+	}
+	return train, test, owners, nil
 }
 
 func readLEAF(path string) (*leafFile, error) {

@@ -40,15 +40,17 @@ const leafText = `{"train": {"users": ["b", "a"], "num_samples": [2, 1], "user_d
 
 func TestLEAF(t *testing.T) {
 	for _, text := range []string{leafText, string(datatest.Gzip(t, leafText))} {
-		train, test, owners, users, err := samples.LEAF(datatest.Directory(t,
+		train, test, owners, err := samples.LEAF(datatest.Directory(t,
 			map[string]string{"f.json": text}) + "/f.json")
 		if err != nil || !slices.Equal(train.X, []float32{1, 2, 3, 4, 5, 6}) ||
-			!slices.Equal(train.Y, []float32{0, 1, 2}) || !slices.Equal(owners, []int32{0, 0, 1}) {
+			!slices.Equal(train.Y, []float32{0, 1, 2}) ||
+			!slices.Equal(owners.Train, []int32{0, 0, 1}) {
 			t.Fatalf("%+v, %v, %v", train, owners, err)
 		}
 		if !slices.Equal(test.X, []float32{7, 8.5}) || test.Classes != 4 || train.Classes != 4 ||
-			train.Len() != 3 || !slices.Equal(users, []string{"b", "a"}) {
-			t.Errorf("%+v, %v", test, users)
+			train.Len() != 3 || !slices.Equal(owners.Names, []string{"b", "a"}) ||
+			!slices.Equal(owners.Test, []int32{1}) {
+			t.Errorf("%+v, %v", test, owners)
 		}
 	}
 }
@@ -77,12 +79,12 @@ func TestLEAFRefuses(t *testing.T) {
 	} {
 		path := datatest.Directory(t,
 			map[string]string{"f.json": strings.Replace(leafText, c.old, c.new, 1)}) + "/f.json"
-		_, _, _, _, err := samples.LEAF(path)
+		_, _, _, err := samples.LEAF(path)
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.HasPrefix(err.Error(), path) {
 			t.Errorf("%s: %v, want %q", c.new, err, c.want)
 		}
 	}
-	if _, _, _, _, err := samples.LEAF("nothing.json"); !errors.Is(err, os.ErrNotExist) {
+	if _, _, _, err := samples.LEAF("nothing.json"); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 }
@@ -95,10 +97,11 @@ func FuzzLEAF(f *testing.F) {
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		train, test, owners, _, err := samples.LEAF(path)
-		if err == nil && (train.Len() != len(owners) || train.Len() == 0 || test.Len() == 0 ||
+		train, test, owners, err := samples.LEAF(path)
+		if err == nil && (train.Len() != len(owners.Train) || train.Len() == 0 || test.Len() == 0 ||
 			len(train.X) != train.Len()*train.Values()) {
-			t.Errorf("%d examples of %d owners, %d to test with", train.Len(), len(owners), test.Len())
+			t.Errorf("%d examples of %d owners, %d to test with", train.Len(), len(owners.Train),
+				test.Len())
 		}
 	})
 }

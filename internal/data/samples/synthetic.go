@@ -14,16 +14,16 @@ import (
 // There are 30 devices with lognormal(4, 2) + 50 examples each. An example has 60 features, and
 // feature j has variance j^-1.2 around the device's mean. The device's linear model assigns the
 // example to one of 10 classes. The last tenth of each device's examples, rounded up, is used for
-// testing. The result `owners` holds the device of each training example.
+// testing. The result `owners` holds the device of each example.
 //
 // `alpha` is the standard deviation between the devices' models, and `beta` is the standard
 // deviation between their feature means. If `iid` is true, all devices share one model and have
 // mean 0. The random numbers depend on `seed` and differ from those of other implementations.
 func FedProxSynthetic(
 	alpha, beta float64, iid bool, seed uint64,
-) (train, test datasets.Set, owners []int32, err error) {
+) (train, test datasets.Set, owners Owners, err error) {
 	if !(alpha >= 0 && alpha <= 1000) || !(beta >= 0 && beta <= 1000) {
-		return datasets.Set{}, datasets.Set{}, nil,
+		return datasets.Set{}, datasets.Set{}, Owners{},
 			fmt.Errorf("synthetic(%v, %v): alpha and beta must each be between 0 and 1000", alpha, beta)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x73796e7468657469))
@@ -45,7 +45,9 @@ func FedProxSynthetic(
 			to := &test
 			if i < n*9/10 {
 				to = &train
-				owners = append(owners, int32(device))
+				owners.Train = append(owners.Train, int32(device))
+			} else {
+				owners.Test = append(owners.Test, int32(device))
 			}
 			to.X, to.Y = append(to.X, x...), append(to.Y, float32(y))
 		}

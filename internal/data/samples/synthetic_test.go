@@ -19,7 +19,8 @@ func TestFedProxSynthetic(t *testing.T) {
 		alpha, beta float64
 		iid         bool
 	}{{0, 0, true}, {0, 0, false}, {1, 1, false}} {
-		train, test, owners, err := FedProxSynthetic(c.alpha, c.beta, c.iid, 3)
+		train, test, devices, err := FedProxSynthetic(c.alpha, c.beta, c.iid, 3)
+		owners := devices.Train
 		if err != nil || train.Values() != 60 || train.Classes != 10 || len(owners) != train.Len() ||
 			len(train.X) != 60*train.Len() {
 			t.Fatal(train.Len(), len(owners), err)
@@ -98,7 +99,8 @@ func count(list []int32, v int32) (n int) {
 func TestSyntheticDevicesDiffer(t *testing.T) {
 	tier.Long.Require(t)
 	for _, iid := range []bool{true, false} {
-		train, _, owners, _ := FedProxSynthetic(1, 1, iid, 1)
+		train, _, devices, _ := FedProxSynthetic(1, 1, iid, 1)
+		owners := devices.Train
 		far := 0
 		for device := range int32(30) {
 			var sum, n float64

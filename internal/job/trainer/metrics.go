@@ -9,12 +9,33 @@ import (
 	"choir.example/internal/job/trainermetrics"
 )
 
-// ExactMetrics holds the custom metrics of one reply, without rounding. Only experiments use it.
+// ExactMetrics holds the metrics of one reply, without rounding. Only experiments use it.
 type ExactMetrics struct {
 	Examples int                `json:"examples"`
 	Metrics  map[string]float64 `json:"metrics,omitempty"`
 	Dropped  []string           `json:"dropped,omitempty"` // names of the invalid metrics
 	Warnings []string           `json:"warnings,omitempty"`
+
+	// Only Session.Evaluate sets the remaining fields.
+	Loss     float64 `json:"-"` // mean over the examples; any finite number
+	Correct  float64 `json:"-"` // not a whole number if the evaluator reports an accuracy instead
+	Accuracy float64 `json:"-"`
+	// If neither of these is true, the reply does not say whether its Correct of 0 is a count.
+	HasCorrect bool `json:"-"` // the evaluator counts correct predictions
+	Uncounted  bool `json:"-"` // the evaluator does not count them
+}
+
+// setEvaluation copies the results of an evaluation from its reply.
+func (m *ExactMetrics) setEvaluation(r *reply) {
+	m.Loss = r.Loss
+	m.Correct = float64(r.Correct)
+	m.Accuracy = m.Correct / float64(max(r.Examples, 1))
+	if r.Accuracy != nil {
+		m.Accuracy = min(max(*r.Accuracy, 0), 1)
+		m.Correct = float64(m.Accuracy * float64(r.Examples))
+	}
+	m.HasCorrect = m.Correct > 0 || r.HasCorrect != nil && *r.HasCorrect
+	m.Uncounted = !m.HasCorrect && r.HasCorrect != nil
 }
 
 // maxWarnings limits the trainer's warnings in a reply, and in a round's training or evaluation.
@@ -22,6 +43,9 @@ const maxWarnings = 8
 
 // Evaluates reports whether the trainer has announced an evaluator in its handshake.
 func (p *Program) Evaluates() bool { return p.evaluates.Load() }
+
+// ReadRounds reports whether training has depended on Session.Rounds, according to the trainer.
+func (p *Program) ReadRounds() bool { return p.readRounds.Load() }
 
 // metricsOf returns the custom metrics in a trainer's reply. It returns nil if the session is not
 // configured to collect them (see Session.Reports).

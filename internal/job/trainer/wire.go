@@ -36,9 +36,10 @@ type request struct {
 	Log      string  `json:"log,omitempty"`
 	Deadline float64 `json:"deadline,omitempty"`
 	Code     bool    `json:"code,omitempty"` // asks for a Code in the reply to hello
-	Dir      string  `json:"dir,omitempty"`
-	Script   string  `json:"script,omitempty"`
 	Caller
+	Rounds uint64 `json:"rounds,omitempty"`
+	Indices
+
 	Model   string       `json:"model,omitempty"`
 	Rows    int          `json:"rows,omitempty"`
 	Input   []int        `json:"input,omitempty"`
@@ -93,9 +94,16 @@ type reply struct {
 	Corrected bool    `json:"corrected"`
 	Correct   int     `json:"correct"`
 	Loss      float64 `json:"loss"`
+	// HasCorrect tells a Correct of 0 from an evaluator that does not count correct predictions.
+	// If it is nil, a Correct of 0 may mean either.
+	HasCorrect *bool `json:"has_correct"`
+	// Accuracy is the exact fraction, if Correct was rounded from one.
+	Accuracy *float64 `json:"accuracy"`
 	// LocalSteps repeats the request's value if the trainer has followed it. Steps may still differ,
 	// for example with gradient accumulation.
 	LocalSteps int `json:"local_steps"`
+	// ReadRounds is true if training depends on the request's Rounds.
+	ReadRounds bool `json:"read_rounds"`
 	// Metrics should be a JSON object of numbers. Anything else is dropped without failing the
 	// round.
 	Metrics any `json:"metrics"`

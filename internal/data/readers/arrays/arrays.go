@@ -4,6 +4,7 @@
 package arrays
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -25,6 +26,7 @@ type Options struct {
 	Label  string // array or column of labels; empty selects the usual one
 	Client string // array or column of client ids; a file need not have it
 	Size   int    // if not 0, Parquet images are resized to Size × Size
+	Series bool   // whether the inputs are time series instead of vectors or images
 	Warn   func(text string)
 }
 
@@ -42,7 +44,7 @@ const (
 // usually far smaller than float32.
 type Examples struct {
 	Source    string // names the examples in messages
-	Shape     []int  // [features] or [height, width, channels]
+	Shape     []int  // [features], [steps, features] or [height, width, channels]
 	Bytes     bool   // true if the values are stored as uint8
 	Encoded   bool   // true for PNG and JPEG files, which Input can also decode to three channels
 	Labels    []string
@@ -80,6 +82,8 @@ func Read(path string, o Options) (train, test *Examples, err error) {
 	content := io.NewSectionReader(f, 0, info.Size())
 	if IsNPZ(path) {
 		train, test, err = readNPZ(content, path, o)
+	} else if o.Series {
+		err = errors.New("a recurrent first layer reads time series, which must be in a .npz file")
 	} else {
 		train, err = readParquet(content, path, o)
 	}

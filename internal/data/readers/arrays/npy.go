@@ -32,20 +32,11 @@ var npyType = regexp.MustCompile(`^[<>|](b1|[iu][1248]|f[248]|[US][1-9]\d{0,3})$
 // with that size.
 func readArray(r io.Reader, size int64) (*array, error) {
 	rest := &io.LimitedReader{R: r, N: size}
-	var start [12]byte // magic string, version, and a header length of two or four bytes
-	_, err := io.ReadFull(rest, start[:10])
-	if err == nil && start[6] > 1 {
-		_, err = io.ReadFull(rest, start[10:])
+	header, err := readHeader(rest)
+	if err != nil {
+		return nil, err
 	}
-	length := binary.LittleEndian.Uint32(start[8:])
-	if err != nil || string(start[:6]) != "\x93NUMPY" || length > 1<<16 {
-		return nil, grid.ErrDamaged
-	}
-	header := make([]byte, length)
-	if _, err := io.ReadFull(rest, header); err != nil {
-		return nil, grid.ErrDamaged
-	}
-	a, err := parseHeader(string(header), rest.N)
+	a, err := parseHeader(header, rest.N)
 	if err != nil {
 		return nil, err
 	}
@@ -61,6 +52,24 @@ func readArray(r io.Reader, size int64) (*array, error) {
 		return nil, grid.ErrDamaged
 	}
 	return a, nil
+}
+
+// readHeader reads a .npy file up to its data, and returns the header's text.
+func readHeader(r io.Reader) (string, error) {
+	var start [12]byte // magic string, version, and a header length of two or four bytes
+	_, err := io.ReadFull(r, start[:10])
+	if err == nil && start[6] > 1 {
+		_, err = io.ReadFull(r, start[10:])
+	}
+	length := binary.LittleEndian.Uint32(start[8:])
+	if err != nil || string(start[:6]) != "\x93NUMPY" || length > 1<<16 {
+		return "", grid.ErrDamaged
+	}
+	header := make([]byte, length)
+	if _, err := io.ReadFull(r, header); err != nil {
+		return "", grid.ErrDamaged
+	}
+	return string(header), nil
 }
 
 // parseHeader returns an array without data. The header must describe exactly dataBytes bytes.

@@ -22,19 +22,27 @@ type archive struct {
 	unread []string
 }
 
-func readNPZ(file *io.SectionReader, path string, o Options) (train, test *Examples, err error) {
-	if o.Size != 0 {
-		return nil, nil, errors.New("data.size applies only to Parquet images; remove it")
-	}
+func openArchive(file *io.SectionReader) (*archive, error) {
 	r, err := grid.OpenZip(file)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	z := &archive{files: r.File, size: file.Size()}
 	for _, f := range r.File {
 		z.names = append(z.names, strings.TrimSuffix(f.Name, ".npy"))
 	}
 	z.unread = slices.Clone(z.names)
+	return z, nil
+}
+
+func readNPZ(file *io.SectionReader, path string, o Options) (train, test *Examples, err error) {
+	if o.Size != 0 {
+		return nil, nil, errors.New("data.size applies only to Parquet images; remove it")
+	}
+	z, err := openArchive(file)
+	if err != nil {
+		return nil, nil, err
+	}
 	if z.find("x_test") >= 0 {
 		test, err = z.examples(path, "_test", o)
 	}
@@ -78,7 +86,7 @@ func (z *archive) read(name string) (*array, error) {
 	i := z.find(name)
 	if i < 0 {
 		return nil, fmt.Errorf("there is no array %s, only %.40q; name the arrays as in "+
-			"numpy.savez(path, x=x, y=y)", name, z.names)
+			"numpy.savez(path, x=x, y=y), or, %s", name, z.names, trainerHint)
 	}
 	z.unread = slices.DeleteFunc(z.unread, func(have string) bool { return have == z.names[i] })
 	const maxRatio = 1032 // of the deflate format
@@ -109,7 +117,15 @@ func (z *archive) examples(path, suffix string, o Options) (*Examples, error) {
 	e := &Examples{Source: path + ": array x" + suffix, Bytes: x.kind == 'u' && x.size == 1,
 		Names: z.names}
 	e.Shape, e.Input = x.inputs()
+	if o.Series {
+		if e.Shape, err = x.seriesShape(); err != nil {
+			return nil, fmt.Errorf("array x%s %w", suffix, err)
+		}
+	}
 	e.Labels, e.LabelType, err = z.column(cmp.Or(o.Label, "y")+suffix, x.shape[0])
+	if errors.Is(err, errNotColumn) {
+		return nil, fmt.Errorf("%w, such as a class number; %s", err, trainerHint)
+	}
 	if client := cmp.Or(o.Client, "client") + suffix; err == nil && z.find(client) >= 0 {
 		e.Clients, _, err = z.column(client, x.shape[0])
 	}
@@ -122,9 +138,8 @@ func (z *archive) column(name string, n int) ([]string, LabelType, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	if !slices.Equal(a.shape, []int{n}) && !slices.Equal(a.shape, []int{n, 1}) {
-		return nil, "", fmt.Errorf("array %s has the shape %v; expected one value for each of the %d "+
-			"examples (convert one-hot labels with argmax)", name, a.shape, n)
+	if err := checkColumn(name, a.shape, n); err != nil {
+		return nil, "", err
 	}
 	values := make([]string, n)
 	for i := range values {
@@ -162,4 +177,16 @@ func (a *array) inputs() ([]int, func(i int, x []float32) error) {
 		}
 		return nil
 	}
+}
+
+// seriesShape returns the steps and features of an array of time series.
+func (a *array) seriesShape() ([]int, error) {
+	switch len(a.shape) {
+	case 2:
+		return []int{a.shape[1], 1}, nil
+	case 3:
+		return a.shape[1:], nil
+	}
+	return nil, fmt.Errorf("has the shape %v; a recurrent first layer needs time series in the "+
+		"shape N×T or N×T×F", a.shape)
 }

@@ -95,8 +95,7 @@ func (t *tracker) end(ctx context.Context, r *sweep.RunResult, err error) {
 func (t *tracker) reportResult(r *simulate.Result) {
 	// Log any rounds that are not logged yet, such as those that ran before this command started.
 	for _, m := range r.Series {
-		t.report(simulate.Point{Round: m.Round, Accuracy: m.Accuracy, Loss: m.Loss, AUC: m.AUC,
-			Counted: m.Counted})
+		t.report(r.Point(m))
 	}
 	now, last := time.Now(), int64(r.Rounds)
 	for _, v := range r.Validation {
@@ -106,8 +105,7 @@ func (t *tracker) reportResult(r *simulate.Result) {
 	t.run.Metrics("", last, now, r.Spent)
 	t.run.Metrics("privacy", last, now, r.Privacy)
 	if r.Ended() {
-		final := t.rounds.metrics(simulate.Point{Accuracy: r.Final.Accuracy, Loss: r.Final.Loss,
-			AUC: r.Final.AUC})
+		final := t.rounds.metrics(r.Point(simulate.Measurement{Measured: r.Final}))
 		delete(final, "updates")
 		// If a metric name occurs in more than one of these maps, the first map takes precedence.
 		for _, metrics := range []map[string]float64{r.Figures, final, r.Metrics} {

@@ -32,14 +32,15 @@ writes these files:
   *.svg        each plot as a separate file, for use in papers
   results.csv  one line per run
   rounds.csv   one line per run and round, with all metrics and warnings
+  nodes.csv    one line per run, model and node
   table.md     mean ± sample standard deviation over seeds, as Markdown
   table.tex    the same table for LaTeX with the booktabs package
 
 Unfinished runs are listed and skipped.
 
-With -o json, the command prints one object with the keys report, csv, rounds, markdown, latex and
-figures (paths of the files), setups (a list of objects with setup, seeds, accuracy, least, most and
-metrics, the means of the other metrics), unfinished (paths) and warnings.
+With -o json, the command prints one object with the keys report, csv, rounds, nodes, markdown,
+latex and figures (paths of the files), setups (a list of objects with setup, seeds, accuracy,
+least, most and metrics, the means of the other metrics), unfinished (paths) and warnings.
 
 Example: choir simulate report sweep-a sweep-b --out all`
 }
@@ -69,7 +70,8 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{
 			"report": files.Page, "csv": files.Table, "figures": files.Figures,
-			"rounds": files.Rounds, "markdown": files.Markdown, "latex": files.LaTeX,
+			"rounds": files.Rounds, "nodes": files.Nodes,
+			"markdown": files.Markdown, "latex": files.LaTeX,
 			"setups": summarizeSetups(r), "unfinished": append([]string{}, unfinished...),
 			"warnings": append([]string{}, r.Warnings()...),
 		})
@@ -95,7 +97,8 @@ type setupSummary struct {
 }
 
 func summarizeSetups(r *report.Report) []setupSummary {
-	out, others := []setupSummary{}, r.Others()
+	out := []setupSummary{}
+	others := append(r.Others(), r.NodeSummaryNames()...)
 	for _, s := range r.Setups {
 		f := setupSummary{Setup: s.Label, Metrics: map[string]float64{}}
 		for _, name := range others {
@@ -118,26 +121,32 @@ func summarizeSetups(r *report.Report) []setupSummary {
 // the table has the task's own metrics instead.
 func setupsTable(r *report.Report) *cli.Table {
 	if r.Classifies() && r.PersonalNote() != "" {
-		tab := cli.NewTable("SETUP", "SEEDS", "PERSONAL ACCURACY", "MIN", "MAX", "ACCURACY")
+		tab := cli.NewTable("SETUP", "SEEDS", "PERSONAL ACCURACY", "MIN", "MAX", "ACCURACY", "BEST",
+			"BEST ROUND")
 		for _, s := range r.Setups {
 			own := s.Other(personalAccuracy)
 			tab.Add(s.Label, len(s.Runs), formatMetric(own.Mean), formatMetric(own.Least),
-				formatMetric(own.Most), formatMetric(s.Accuracy().Mean))
+				formatMetric(own.Most), formatMetric(s.Accuracy().Mean),
+				formatMetric(s.Other(report.BestAccuracy).Mean), meanBestRound(s))
 		}
 		return tab
 	}
 	if r.Classifies() {
-		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "MIN", "MAX")
+		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "MIN", "MAX", "BEST", "BEST ROUND")
 		for _, s := range r.Setups {
 			a := s.Accuracy()
 			tab.Add(s.Label, len(s.Runs), formatMetric(a.Mean), formatMetric(a.Least),
-				formatMetric(a.Most))
+				formatMetric(a.Most), formatMetric(s.Other(report.BestAccuracy).Mean),
+				meanBestRound(s))
 		}
 		return tab
 	}
 	tab := cli.NewTable("SETUP", "SEEDS", "METRIC", "MEAN", "MIN", "MAX")
 	others := r.Others()
 	for _, s := range r.Setups {
+		if len(others) == 0 {
+			tab.Add(s.Label, len(s.Runs), "none", "", "", "")
+		}
 		for _, name := range others {
 			f := s.Other(name)
 			tab.Add(s.Label, len(s.Runs), name, formatMetric(f.Mean), formatMetric(f.Least),
@@ -145,6 +154,15 @@ func setupsTable(r *report.Report) *cli.Table {
 		}
 	}
 	return tab
+}
+
+// meanBestRound formats the mean of a setup's best rounds.
+func meanBestRound(s *report.Setup) string {
+	round := s.Other(report.BestRound).Mean
+	if math.IsNaN(round) {
+		return ""
+	}
+	return fmt.Sprintf("%.0f", round)
 }
 
 // printSetups prints the metrics of each setup, and compares them with published results.
@@ -155,9 +173,15 @@ func printSetups(w io.Writer, r *report.Report, warnings []string) error {
 	if note := r.PersonalNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}
+	if note := r.BestNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
 	if n := r.Averages(); n != "" {
 		fmt.Fprintf(w, "For setups with evaluation.average, accuracy is the mean of the evaluations "+
 			"in the last %s rounds.\n", n)
+	}
+	if err := printNodes(w, r); err != nil {
+		return err
 	}
 	if published := r.Published(); len(published) > 0 {
 		fmt.Fprintln(w)

@@ -26,13 +26,7 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 	all := report.New([]report.Run{run})
 	table := roundsTable(r)
 	if all.OnlyLoss() {
-		table = cli.NewTable("ROUND", "LOSS")
-		for _, m := range sampleRounds(r.Series) {
-			table.Add(m.Round, format.Metric(m.Loss))
-		}
-		if r.ReleasedRound > 0 {
-			table.Add(fmt.Sprintf("result (%d)", r.ReleasedRound), format.Metric(r.Final.Loss))
-		}
+		table = lossTable(r)
 	} else if !all.Classifies() {
 		table = cli.NewTable("METRIC", "VALUE")
 		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
@@ -47,8 +41,12 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 	if err := table.Print(w, "nothing was measured"); err != nil {
 		return err
 	}
+	printBestRound(w, r)
 	if note := all.PersonalNote(); note != "" {
 		fmt.Fprintln(w, note)
+	}
+	if err := printNodes(w, all); err != nil {
+		return err
 	}
 	if published := all.Published(); len(published) > 0 {
 		fmt.Fprintln(w)
@@ -106,20 +104,66 @@ func roundsTable(r *simulate.Result) *cli.Table {
 		}
 		tab.Add(row...)
 	}
-	for _, m := range sampleRounds(r.Series) {
+	for _, m := range sampleRounds(measuredRounds(r)) {
 		add(m.Round, m.Round, m.Measured)
 	}
 	if r.ReleasedRound > 0 {
-		if r.Personal != nil {
-			personal[r.ReleasedRound] = format.Metric(r.Personal.Own.Mean)
+		if v, ok := r.PerNode.PersonalMetrics()[personalAccuracy]; ok {
+			personal[r.ReleasedRound] = format.Metric(v)
 		}
 		add(fmt.Sprintf("result (%d)", r.ReleasedRound), r.ReleasedRound, r.Final)
 	}
 	return tab
 }
 
+// measuredRounds returns the evaluated rounds that have metrics.
+func measuredRounds(r *simulate.Result) []simulate.Measurement {
+	return slices.DeleteFunc(slices.Clone(r.Series),
+		func(m simulate.Measurement) bool { return m.Unmeasured })
+}
+
+// lossTable is like roundsTable for a run without accuracy. It has the evaluator's metrics instead.
+func lossTable(r *simulate.Result) *cli.Table {
+	names := evaluatorMetrics(r.Details...)
+	head := []string{"ROUND", "LOSS"}
+	for _, name := range names {
+		head = append(head, strings.ToUpper(name))
+	}
+	metrics := map[int]map[string]float64{}
+	for _, d := range r.Details {
+		metrics[d.Round] = d.Metrics
+	}
+	tab := cli.NewTable(head...)
+	add := func(title any, round int, loss float64) {
+		row := []any{title, format.Metric(loss)}
+		for _, name := range names {
+			cell := ""
+			if v, ok := metrics[round][name]; ok {
+				cell = format.Metric(v)
+			}
+			row = append(row, cell)
+		}
+		tab.Add(row...)
+	}
+	for _, m := range sampleRounds(measuredRounds(r)) {
+		add(m.Round, m.Round, m.Loss)
+	}
+	if r.ReleasedRound > 0 {
+		add(fmt.Sprintf("result (%d)", r.ReleasedRound), r.ReleasedRound, r.Final.Loss)
+	}
+	return tab
+}
+
+// printBestRound prints the best round beside the last, if several rounds were evaluated.
+func printBestRound(w io.Writer, r *simulate.Result) {
+	if best := r.Best(); best != nil && len(r.Series) > 1 {
+		fmt.Fprintf(w, "\nbest round, chosen on the test set: %d, with %s %s (last round: %s)\n",
+			best.Round, best.Metric, format.Metric(best.Value), format.Metric(best.Last))
+	}
+}
+
 // printNotes prints the optional parts of a simulation's result, such as an external trainer's
-// metrics and the accuracy of personal models.
+// metrics.
 func printNotes(w io.Writer, r *simulate.Result) {
 	if r.ReleasedRound > 0 && r.ReleasedRound != r.Rounds {
 		fmt.Fprintf(w, "\nthe result is the model from round %d, which scored best on the nodes' "+
@@ -143,14 +187,6 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "\n"+note)
-	}
-	if p := r.Personal; p != nil {
-		fmt.Fprintf(w, "\naccuracy on the held-out examples of %s: %s with the federated model "+
-			"(standard deviation %s, worst node %s); %s with personal models (standard deviation %s, "+
-			"worst node %s)\n",
-			format.Count(p.Nodes, "node"), format.Metric(p.Global.Mean),
-			format.Metric(p.Global.Deviation), format.Metric(p.Global.Worst), format.Metric(p.Own.Mean),
-			format.Metric(p.Own.Deviation), format.Metric(p.Own.Worst))
 	}
 	if served, ok := r.Figures["served_"+r.Decides]; ok {
 		fmt.Fprintf(w, "\nnodes serve personal models: %s %s, compared with %s for the federated model\n",

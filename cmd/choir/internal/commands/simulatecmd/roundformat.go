@@ -22,18 +22,20 @@ type roundFormatter struct {
 
 // text formats the metrics of a round.
 func (f roundFormatter) text(p simulate.Point) string {
-	if f.labelKind() == schemas.Text && !math.IsNaN(p.Loss) {
-		return "loss " + format.Metric(p.Loss)
+	if hasOnlyLoss(p) {
+		parts := []string{"loss " + format.Metric(p.Loss)}
+		if p.Details != nil {
+			for _, name := range evaluatorMetrics(*p.Details) {
+				parts = append(parts, name+" "+format.Metric(p.Details.Metrics[name]))
+			}
+		}
+		return strings.Join(parts, ", ")
 	}
 	if !f.classifies() {
 		return "metrics are shown at the end"
 	}
 	if math.IsNaN(p.Accuracy) {
 		return "not measured"
-	}
-	// Show only the loss if there is no accuracy. External trainers are not required to report one.
-	if p.Accuracy == 0 && p.AUC == nil {
-		return "loss " + format.Metric(p.Loss)
 	}
 	parts, values := report.OfRound(
 		simulate.Measured{Accuracy: p.Accuracy, Loss: p.Loss, AUC: p.AUC})
@@ -53,8 +55,9 @@ func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 		maps.Copy(metrics, p.Details.Metrics)
 		delete(metrics, "validation.loss") // logged with the result
 	}
-	if f.labelKind() == schemas.Text {
+	if hasOnlyLoss(p) {
 		metrics["loss"] = p.Loss
+		return metrics
 	}
 	if !f.classifies() {
 		return metrics
@@ -62,10 +65,25 @@ func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 	metrics["accuracy"], metrics["loss"] = p.Accuracy, p.Loss
 	if p.AUC != nil {
 		metrics["auc"] = *p.AUC
-	} else if p.Accuracy == 0 && f.experiment.Trainer.IsSet() {
-		delete(metrics, "accuracy")
 	}
 	return metrics
+}
+
+// hasOnlyLoss reports whether a round was evaluated, but has no accuracy.
+func hasOnlyLoss(p simulate.Point) bool { return math.IsNaN(p.Accuracy) && !math.IsNaN(p.Loss) }
+
+// evaluatorMetrics returns the names of as many of an evaluator's metrics as fit on a line.
+func evaluatorMetrics(rounds ...simulate.RoundDetails) []string {
+	const maxShown = 5
+	names := map[string]bool{}
+	for _, d := range rounds {
+		for name := range d.Metrics {
+			if report.IsEvaluatorMetric(name) {
+				names[name] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(names))[:min(len(names), maxShown)]
 }
 
 // classifies reports whether the experiment's task has an accuracy metric. Per-round metrics are
@@ -79,7 +97,7 @@ func (f roundFormatter) classifies() bool {
 // labelKind returns the kind of the schema's label, or "" if there is no schema.
 func (f roundFormatter) labelKind() schemas.Kind {
 	// Loading is cheap here, because the loader has already cached the rows.
-	set, err := f.loader.LoadRows(f.experiment.Data, f.experiment.Seeds[0])
+	set, err := f.loader.LoadRows(f.experiment.DataToLoad(), f.experiment.Seeds[0])
 	if err != nil {
 		return ""
 	}

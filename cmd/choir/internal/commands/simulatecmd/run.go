@@ -47,6 +47,7 @@ With --out, the command writes these files to DIR:
 
   experiment.yaml           all settings of the run
   rounds.jsonl, rounds.csv  one line per round
+  nodes.csv                 the final metrics of each node
   report.html, result.json  the results
   model.safetensors         the last or best model, for choir model export
   trainer-N.log             what worker N's trainer printed, if anything
@@ -74,16 +75,21 @@ With -o json, the command prints one object with these keys:
     includes a round that diverged
   final: accuracy and loss (cross entropy in nats) on the test set after the
     last round, and auc for binary labels; null if the run diverged
+  best: the entry of series that did best on the test set, with the metric that
+    chose it and its value; the saved model does not depend on it
+  loss_only: true if the run has no accuracy, which is then null everywhere
   rounds_to: the first round that reached each accuracy in evaluation.rounds_to
   series: round, accuracy, loss and model_digest of each evaluated round
   details: round, metrics and warnings of each round that has any
+  per_node: rows, as in nodes.csv, and summaries, which has the mean, variance,
+    deviation, worst, worst_tenth and best_tenth of one metric for each model
   report: the path of the HTML report
   inputs, version: the SHA-256 of each input, and choir's version
   privacy: epsilon, epsilon_pld, delta and noise_multiplier of a private run
   chance: true if the last model is no better than guessing by class frequency,
     or, for a text label, than the untuned model
   baseline_loss: for a text label, the loss of the untuned model, which series
-    has as round 0; losses are then per token, and accuracies are null
+    has as round 0; losses are then per token
   released_round: the round that model_digest and final refer to; this key and
     the next three are set with stop_early or release: best
   validated: that round's metrics on the nodes' validation rows

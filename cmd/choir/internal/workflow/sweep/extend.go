@@ -57,7 +57,7 @@ func (cfg *RunConfig) extend() error {
 		return err
 	}
 	// Remove the result first, so that it can never pass for that of the longer run.
-	if err := d.remove(resultFile, pageFile, csvFile, ModelFile); err != nil {
+	if err := d.remove(resultFile, pageFile, csvFile, nodesFile, ModelFile); err != nil {
 		return err
 	}
 	return d.write(experimentFile, text)
@@ -73,7 +73,7 @@ func (cfg *RunConfig) keepResults(d *runDir, rounds int) error {
 		return err
 	}
 	for _, name := range []string{experimentFile, roundsFile, csvFile, partitionFile, pageFile,
-		ModelFile, resultFile} {
+		nodesFile, ModelFile, resultFile} {
 		body, err := os.ReadFile(d.file(name))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue

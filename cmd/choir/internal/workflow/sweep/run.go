@@ -145,7 +145,7 @@ func (cfg *RunConfig) train(
 	r.Version = cfg.Version // set here because package simulate does not know choir's version
 	run := report.Run{Experiment: cfg.Experiment, Result: r, Points: d.points}
 	picture, pictureErr := simulate.Picture(cfg.Experiment,
-		simulate.RunConfig{Seed: sim.Seed, Loader: cfg.Loader})
+		simulate.RunConfig{Seed: sim.Seed, Loader: cfg.Loader, Start: sim.Start})
 	err = errors.Join(err, pictureErr)
 	if pictureErr == nil {
 		run.Picture = &picture

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/encoding/csvwriter"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/present/format"
@@ -98,6 +99,7 @@ const (
 	snapshotFile   = "snapshot"
 	roundsFile     = "rounds.jsonl"
 	csvFile        = "rounds.csv"
+	nodesFile      = "nodes.csv"
 	pageFile       = "report.html"
 	resultFile     = "result.json"
 	partitionFile  = "partition.json"
@@ -259,11 +261,26 @@ func (d *runDir) writeRounds() error {
 	return d.write(roundsFile, b.Bytes())
 }
 
+// writeNodes writes the results of each node, if there are any.
+func (d *runDir) writeNodes(n *simulate.NodeResults) error {
+	if n == nil {
+		return nil
+	}
+	var b bytes.Buffer
+	if err := csvwriter.New(&b).WriteAll(simulate.NodeCSVRows(n.Rows)); err != nil {
+		return err
+	}
+	return d.write(nodesFile, b.Bytes())
+}
+
 // finish writes the files of a finished run. The result comes last, so a directory with a result is
 // complete.
 func (d *runDir) finish(run report.Run) error {
 	run.Result.Report = d.file(pageFile)
 	if err := d.writeRounds(); err != nil {
+		return err
+	}
+	if err := d.writeNodes(run.Result.PerNode); err != nil {
 		return err
 	}
 	var table, page, result, picture bytes.Buffer
