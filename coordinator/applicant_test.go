@@ -92,6 +92,15 @@ func TestUnreachableApplicantIsRefused(t *testing.T) {
 	})
 }
 
+// startIn starts a federation of one coordinator in a network.
+func startIn(t *testing.T, network place) *testFederation {
+	f := newFederation(t, network)
+	f.start(f.bootstrap())
+	synctest.Wait()
+	f.agreed()
+	return f
+}
+
 // dialHook is a network that calls `before`, if it is set, ahead of each connection.
 type dialHook struct {
 	place
@@ -109,10 +118,7 @@ func TestAddressThatChangesDuringTheCheckIsNotAdmitted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := &dialHook{place: inMemory(t)}
-		f := newFederation(t, network)
-		f.start(f.bootstrap())
-		synctest.Wait()
-		f.agreed()
+		f := startIn(t, network)
 		cfg, deps := f.configure("c2")
 		token := f.joinToken()
 		stop, _ := f.startApplicant(cfg, deps, token, cfg.Address)
@@ -205,10 +211,7 @@ func TestNoVoteWithoutTheLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := &raftFilter{place: inMemory(t)}
-		f := newFederation(t, network)
-		f.start(f.bootstrap())
-		synctest.Wait()
-		f.agreed()
+		f := startIn(t, network)
 		cfg, deps := f.configure("c2")
 		network.address.Store(cfg.Address)
 		network.closed.Store(true)

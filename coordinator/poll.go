@@ -132,6 +132,9 @@ func (c nodesService) pollReply(
 	reply.Ended, reply.Officers = attemptOutcomes(s, node, req.Uncertain), s.OfficerKeys()
 	reply.Canaries, reply.Forget = canary.Running(s), releasableJobs(s, req.Keeps)
 	reply.Idle = idleJobs(s, req.Keeps)
+	if req.HasTrainer && protocol.TrainerCode.In(s.Speaks()) {
+		reply.NeededCode = &choirv1.NeededCode{Digests: s.NeededCode()}
+	}
 	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
 		r, _ := s.Release(ref.Model, ref.Version)
 		return r.From > 0

@@ -50,8 +50,8 @@ func (c *Coordinator) checkUnstartedRemoval(
 	published := c.roster.Load()
 	accepted := published != nil && published.Version >= s.RosterVersion()
 	if accepted || answers[leaving].GetApplied() > 0 {
-		return errors.New("it has received the log, but has not signed the roster in it yet; keep " +
-			"it running, and try again")
+		return errors.New("it has received the log, but has not signed the roster in it yet; " +
+			"keep it running, and try again")
 	}
 	for _, v := range c.startedCoordinators(s) {
 		if v.Name != c.cfg.Name && answers[v.Name] == nil {

@@ -15,6 +15,7 @@ import (
 	"net/http/httputil"
 	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -123,11 +124,16 @@ func TestCoordinatorsBehindOnePort(t *testing.T) {
 			loadConsole := s.openConsole("--context", s.only("c1"))
 			s.join("c2")
 			s.join("c3")
-			joined := time.Now()
 			s.addParties(300)
 			s.submitMasked("job", 2, "[8]")
 			s.ended("job", tier.Timeout)
-			time.Sleep(time.Until(joined.Add(7 * time.Second))) // The console asks every 5 s.
+			eventually(t, tier.Timeout, "the console finds the new coordinators", func() error {
+				log := s.procs["web"].log.String()
+				if strings.Count(log, "found a coordinator") < 2 {
+					return errors.New(log)
+				}
+				return nil
+			})
 			s.procs["c1"].kill()
 			s.leader()
 			eventually(t, tier.Timeout, "the console shows a page", loadConsole)

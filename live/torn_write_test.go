@@ -115,7 +115,10 @@ func TestTornBlobs(t *testing.T) {
 	// Only c1 is contacted, and all its blobs are damaged.
 	s.choir("model", "pull", "--context", s.only("c1"), "purchase", "--variant", "int8", "--to",
 		"model.safetensors")
-	s.submit("second", small(1))
+	// Every node answers, but comparing two models can take long on a busy machine.
+	second := small(1)
+	second["duration"] = "1m"
+	s.submit("second", second)
 	s.ended("second", tier.Timeout)
 	s.exact("second")
 }

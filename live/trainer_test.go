@@ -191,8 +191,10 @@ func TestTrainerUnderUnits(t *testing.T) {
 		install -o %[2]d -m 600 token $0; install -d -o %[2]d -m %s $0/state
 		install -d -o %[2]d -m %[4]s $0/cache; install -d -o %d $0/run`, choir, own,
 		unitKey(t, node, "StateDirectoryMode"), unitKey(t, node, "CacheDirectoryMode"), other), dir)
+	_, launch, _ := strings.Cut(unitKey(t, trainer, "ExecStart"), " -c ")
+	launch = strings.NewReplacer(`"`, "", `\n`, "\n", "/etc/choir", dir).Replace(launch)
 	spawnAs(t, "trainer", dir, nil, as(other), activate, "--accept", "-l", dir+"/run/s", "-E",
-		unitKey(t, trainer, "Environment"), python.With(t, "json"), "train.py")
+		unitKey(t, trainer, "Environment"), python.With(t, "json"), "-c", launch)
 	eventually(t, tier.Timeout, "the socket is there", func() error {
 		return os.Chown(dir+"/run/s", ids[unitKey(t, "choir-trainer.socket", "SocketUser")], -1)
 	})

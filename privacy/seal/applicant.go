@@ -37,8 +37,6 @@ func ProbeTLS(key ed25519.PublicKey, proto string) *tls.Config {
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			switch {
-			case Intercepted(cs):
-				return ErrIntercepted
 			case !key.Equal(cs.PeerCertificates[0].PublicKey):
 				return errors.New("the server there has a different key")
 			case cs.NegotiatedProtocol != proto:

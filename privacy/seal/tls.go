@@ -88,9 +88,6 @@ func verifyServer(
 	cs tls.ConnectionState, root *x509.Certificate, now time.Time, proto string,
 	want func(Identity) error,
 ) error {
-	if Intercepted(cs) {
-		return ErrIntercepted
-	}
 	if cs.NegotiatedProtocol != proto {
 		return fmt.Errorf("the server does not support the protocol %s", proto)
 	}
@@ -119,9 +116,6 @@ func PinnedTLS(
 		// certificate chain leads to the root with the given fingerprint.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			if Intercepted(cs) {
-				return ErrIntercepted
-			}
 			i := slices.IndexFunc(cs.PeerCertificates,
 				func(c *x509.Certificate) bool { return Fingerprint(c.Raw) == fingerprint })
 			if i < 1 || !isRoot(cs.PeerCertificates[i]) {

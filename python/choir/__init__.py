@@ -30,6 +30,7 @@ import importlib.util
 import inspect
 import io
 import json
+import linecache
 import math
 import mmap
 import os
@@ -55,6 +56,7 @@ def trainer(function):
     """Marks function(model, rows, task), which trains in place.
 
     With data of its own it gets None for rows, and returns the number of its examples.
+    The default is the length of task.indices.
     """
     _given["train"] = function
     return function
@@ -107,20 +109,34 @@ def serve(model=None, example=None, *, start=None, freeze=True):
     flags.add_argument("--save")
     flags.add_argument("--socket")
     said = flags.parse_known_args()[0]
-    _code()  # before an owner can replace a file that this process has already read
+    if _started_with("--save") or _started_with("--socket") or _started_by_node():
+        _pin_own_code(restart=True)
+    elif said.socket and not _code and (code := _read_own_code()):
+        _pin(code)  # a program that has added the flag itself may not expect a restart
     adapter = _adapter(model, start, freeze)
     if start is not None and not isinstance(adapter, _Flower):
         sys.exit("start is for Flower apps and clients only; other models start from their own tensors")
     if said.save:
-        _refuse_stale_bytecode()
         adapter.save(said.save, example)
+    elif "CHOIR_FD" in os.environ:  # first, because a listener that switches code may add --socket again
+        connection = socket.socket(fileno=int(os.environ["CHOIR_FD"]))
+        _choose_code(connection)
+        _answer(connection, adapter)
     elif said.socket:
         _listen(said.socket, adapter)
-    elif "CHOIR_FD" in os.environ:
-        _answer(socket.socket(fileno=int(os.environ["CHOIR_FD"])), adapter)
     else:
         sys.exit("this trainer is normally started by a choir node; "
                  "to run it manually, pass --save FILE or --socket PATH")
+
+
+def launch(script):
+    """Runs a trainer's script for the node on CHOIR_FD, or the saved copy that the node asks for.
+
+    The copy also runs if the script is broken or missing.
+    """
+    connection = socket.socket(fileno=int(os.environ["CHOIR_FD"]))
+    sys.argv[0] = script
+    _switch(_saved_code(connection, script) or _read_code(script), connection)
 
 
 def __getattr__(name):
@@ -134,7 +150,7 @@ def __getattr__(name):
 
 
 class Task:
-    """What a node asks for: node, job, round, seed, epochs, batch, learning_rate, mu, deadline.
+    """What a node asks for: node, job, round, rounds, seed, epochs, batch, learning_rate, mu, deadline.
 
     settings are the job's own, and node_settings the node's. Numbers in metrics go back.
     state is a dict that the node keeps between rounds. worker is the index of this process among
@@ -156,12 +172,42 @@ class Task:
     temperature, top_p = 0.0, 1.0  # a temperature of 0 means greedy decoding
     finish = "stop"  # why a reply ended; or "length", "prompt_too_long" or "invalid_messages"
     _stored_state = b""
+    _indices_read = _rounds_read = False  # by any task of this process
 
     def __init__(self, request):
         self.settings, self.node_settings, self.metrics = {}, {}, {}
         self.__dict__.update(request)
+        self._partition = {}
+        if "indices" in request:
+            numpy = sys.modules.get("numpy")
+            for name in "indices", "test_indices":
+                values = self.__dict__.pop(name, [])
+                self._partition[name] = numpy.array(values, "int64") if numpy else values
         self._start = {}
         self._shift = _File.open(self.shift) if self.shift else None
+
+    @property
+    def rounds(self):
+        """The number of the run's last planned round."""
+        Task._rounds_read = True
+        return vars(self).get("rounds", 0)
+
+    @property
+    def indices(self):
+        """The positions of this node's training examples in the trainer's own data, in ascending order."""
+        Task._indices_read = True
+        return self._positions("indices")
+
+    @property
+    def test_indices(self):
+        """The positions of this node's test examples: in the _test arrays, if the file has any."""
+        return self._positions("test_indices")
+
+    def _positions(self, name):
+        if name not in self._partition:  # None would be a valid index of an array
+            raise AttributeError(f"task.{name} exists only in an experiment with "
+                                 "data: {name: trainer} and a path or a number of examples")
+        return self._partition[name]
 
     @functools.cached_property
     def state(self):
@@ -416,43 +462,94 @@ def _encode(tensors, about=None, ties=(), frozen=(), adapter=None, code=None):
 # The trainer's code
 
 
-class _Code:
-    """The script, and the modules beside it that its import statements name. choir is a library."""
+def _working_directory():
+    """Returns None if the directory has been removed."""
+    with contextlib.suppress(OSError):
+        return os.getcwd()
 
-    def __init__(self, path, folder):
-        self._path = path
-        self._beside = os.path.dirname(path)
-        self.dir = folder  # the script's own, or the one that holds its package
-        self.script = self._name(path)
+
+def _first_directory():
+    """Returns the directory in which Python started. The script may have left it already."""
+    path = getattr(sys.modules["__main__"], "__file__", None) or ""
+    if sys.argv and os.path.isabs(path) and path.endswith(os.sep + sys.argv[0]):
+        return path[:-len(sys.argv[0])]
+    return _working_directory()
+
+
+def _first_arguments():
+    """Returns the arguments with which Python started. The script may have changed sys.argv already."""
+    spec = getattr(sys.modules["__main__"], "__spec__", None)
+    name = spec.name.removesuffix(".__main__") if spec else "".join(sys.argv[:1])
+    words = getattr(sys, "orig_argv", [])  # from Python 3.10
+    if name in words and not name.startswith("-"):
+        return words[words.index(name) + 1:]
+    return sys.argv[1:]
+
+
+_MAIN = "__choir_main__"  # the name under which a script is imported
+_START = _first_directory(), _first_arguments(), dict(os.environ)
+
+
+class _Code:
+    """The script, and the modules beside it that its import statements name. choir is a library.
+
+    They are read once: from the disk, or from the base64 sources of a node's saved copy.
+    """
+
+    def __init__(self, dir, script, module=False, sources=None):
+        self.dir = dir  # the script's own, or the one that holds its package
+        self.script = script
+        self.module = module  # started with python -m
         self.imported = set()  # top-level names
         self.sources = {}
-        self.stale = []  # bytecode files that Python loads in place of other source
-        self._add("__main__", self._path)
+        self.modules = {}  # by real directory and name: a file's path, or None if there is none
+        self._saved = sources
+        self._path = os.path.join(dir, script)
+        self._beside = os.path.dirname(self._path)
+        self._add(self._path)
+        self._add_module(self._beside, [os.path.splitext(os.path.basename(script))[0]])
+        self.modules[os.path.realpath(self._beside), _MAIN] = self._path
 
     def digests(self):
         return {name: hashlib.sha256(text).hexdigest() for name, text in self.sources.items()}
 
+    def arguments(self):
+        """Returns the arguments from which another process makes the same code."""
+        sources = {name: base64.b64encode(text).decode() for name, text in self.sources.items()}
+        return {"dir": self.dir, "script": self.script, "module": self.module, "sources": sources}
+
     def describe(self):
         """Returns the payload of the reply to hello."""
-        sources = {name: base64.b64encode(text).decode() for name, text in self.sources.items()}
-        about = {"files": self.digests(), "dir": self.dir, "script": self.script, "sources": sources}
-        return json.dumps(about).encode()
+        return json.dumps({"files": self.digests(), **self.arguments()}).encode()
+
+    def source(self, path):
+        return self.sources[self._name(path)]
+
+    def has_files_in(self, folder):
+        return any(path and (parent + os.sep).startswith(folder + os.sep)
+                   for (parent, _), path in self.modules.items())
 
     def _name(self, path):
-        return os.path.relpath(path, self.dir).replace(os.sep, "/")
+        return "__main__" if path == self._path else os.path.relpath(path, self.dir).replace(os.sep, "/")
 
-    def _add(self, name, path):
+    def _exists(self, path):
+        return os.path.isfile(path) if self._saved is None else self._name(path) in self._saved
+
+    def _read(self, path):
+        if self._saved is not None:
+            return base64.b64decode(self._saved[self._name(path)])
         with open(path, "rb") as file:
-            self.sources[name] = file.read().replace(b"\r\n", b"\n")
+            return file.read().replace(b"\r\n", b"\n")
+
+    def _add(self, path):
+        self.sources[self._name(path)] = self._read(path)
         try:
             with warnings.catch_warnings():
                 warnings.simplefilter("ignore")
-                tree = ast.parse(self.sources[name])
+                tree = ast.parse(self.source(path))
         except (SyntaxError, ValueError):  # Python reports it if the module is ever imported
             return
-        if path != self._path or getattr(sys.modules["__main__"], "__package__", None):
-            self._check_bytecode(path, self.sources[name])  # a script is cached only with python -m
-        package = self._name(path).split("/")[:-1]
+        package = os.path.relpath(path, self.dir).split(os.sep)[:-1]
         self._add_module(self.dir, package)
         for node in ast.walk(tree):
             if isinstance(node, ast.Import):
@@ -466,18 +563,6 @@ class _Code:
                     elif node.level <= len(package):
                         self._add_module(self.dir, package[:len(package) - node.level + 1] + parts)
 
-    def _check_bytecode(self, path, source):
-        """Python trusts a module's cached bytecode if the source's size and time are unchanged."""
-        cache = importlib.util.cache_from_source(path)
-        if not os.path.isfile(cache):
-            return
-        loader = importlib.machinery.SourceFileLoader("module", path)
-        # Python reports these errors if the module is ever imported.
-        with warnings.catch_warnings(), contextlib.suppress(SyntaxError, ImportError, EOFError):
-            warnings.simplefilter("ignore")
-            if loader.get_code("module") != loader.source_to_code(source, path):
-                self.stale.append(cache)
-
     def _add_absolute(self, parts):
         self.imported.add(parts[0])
         installed = os.path.basename(self.dir) in ("site-packages", "dist-packages")
@@ -488,62 +573,238 @@ class _Code:
     def _add_module(self, folder, parts):
         """Adds a module and the packages that contain it, as far as they exist."""
         for part in parts:
+            key = os.path.realpath(folder), part
             folder = os.path.join(folder, part)
-            for path in os.path.join(folder, "__init__.py"), folder + ".py":
-                if os.path.isfile(path) and path != self._path and self._name(path) not in self.sources:
-                    self._add(self._name(path), path)
+            found = list(filter(self._exists, [os.path.join(folder, "__init__.py"), folder + ".py"]))
+            self.modules.setdefault(key, found[0] if found else None)
+            for path in found:
+                if self._name(path) not in self.sources:
+                    self._add(path)
 
 
-def _read_code():
+def _read_code(path, package=None):
+    """Returns the installed code of a script. It has a package if it is started with python -m."""
+    path = os.path.realpath(path)
+    folder = os.path.dirname(path)
+
+    def within(root):
+        return _Code(root, os.path.relpath(path, root).replace(os.sep, "/"), bool(package))
+
+    if package:
+        return within(os.path.normpath(folder + "/.." * len(package.split("."))))
+    code = within(folder)
+    while os.path.isfile(os.path.join(folder, "__init__.py")) and os.path.basename(folder):
+        folder, name = os.path.split(folder)
+        if name in code.imported:  # the script imports its own package, as Flower's apps do
+            return within(folder)
+    return code
+
+
+def _read_own_code():
     """Returns the code on disk, or None for a notebook, python -c and choir's own trainers."""
     main = sys.modules["__main__"]
     path = getattr(main, "__file__", None)
     package = getattr(main, "__package__", None)
-    if not path or not os.path.isfile(path) or package == "choir":
+    if path and os.path.isfile(path) and package != "choir":
+        return _read_code(path, package)
+    return None
+
+
+class _Loader(importlib.machinery.SourceFileLoader):
+    """Loads a module from the digested source, and never from its file or cached bytecode."""
+
+    def __init__(self, name, path, source):
+        super().__init__(name, path)
+        self._source = source
+
+    def get_source(self, name):
+        return importlib.util.decode_source(self._source)
+
+    def get_code(self, name):
+        code = self.source_to_code(self._source, self.path)
+        # inspect, TorchScript and tracebacks read this. An entry without a time never expires.
+        lines = io.StringIO(self.get_source(name)).readlines()
+        linecache.cache[self.path] = len(self._source), None, lines, self.path
+        return code
+
+
+class _Finder(importlib.machinery.FileFinder):
+    """Finds the modules of one directory as they were when the code was read."""
+
+    def __init__(self, entry, code):
+        m = importlib.machinery
+        super().__init__(entry, (m.ExtensionFileLoader, m.EXTENSION_SUFFIXES),
+                         (m.SourceFileLoader, m.SOURCE_SUFFIXES), (m.SourcelessFileLoader, m.BYTECODE_SUFFIXES))
+        self._code = code
+        self._folder = os.path.realpath(entry)
+
+    def find_spec(self, name, target=None):
+        last = name.rpartition(".")[2]
+        if (self._folder, last) not in self._code.modules:
+            return super().find_spec(name, target)
+        path = self._code.modules[self._folder, last]
+        if path:
+            source = self._code.source(path)
+            if name == _MAIN and os.path.realpath(sys.argv[0]) == path:
+                path = os.path.abspath(sys.argv[0])  # data may lie beside a link to the script
+            return importlib.util.spec_from_file_location(name, path, loader=_Loader(name, path, source))
+        folder = os.path.realpath(os.path.join(self._folder, last))
+        if self._code.has_files_in(folder):  # a package without __init__.py
+            spec = importlib.machinery.ModuleSpec(name, None)
+            spec.submodule_search_locations = [folder]
+            return spec
+        spec = super().find_spec(name, target)
+        return None if spec and isinstance(spec.loader, importlib.machinery.SourceFileLoader) else spec
+
+
+class _Call(tuple):
+    """A function and its arguments. Unpickling it makes the call."""
+
+    def __reduce__(self):
+        return tuple(self)
+
+
+_code = None  # what this process runs; see _pin
+
+_LIBRARY = os.path.dirname(os.path.abspath(os.path.dirname(__file__) if __package__ else __file__))
+_IMPORT_CHOIR = f"""import sys
+sys.path[:] = [{_LIBRARY!r}, *filter(None, sys.path)]
+import choir
+del sys.path[0]
+"""
+
+
+def _pin(code):
+    """Makes all later imports use the code, also in the workers of multiprocessing and joblib."""
+    import multiprocessing.spawn
+    global _code
+    _code = code
+    folders = {folder for folder, _ in code.modules}
+    prepare = multiprocessing.spawn.get_preparation_data
+    statements = _IMPORT_CHOIR + "choir._code or choir._pin(choir._Code(**arguments))"
+    pin_worker = _Call((exec, (statements, {"arguments": code.arguments()})))
+
+    def finder_for(entry):
+        if os.path.realpath(entry) not in folders:
+            raise ImportError
+        return _Finder(entry, code)
+
+    def prepare_worker(name):
+        data = prepare(name)
+        if data.pop("init_main_from_path", None):
+            data["init_main_from_name"] = _MAIN
+        return {**data, "choir": pin_worker}
+
+    sys.path_hooks.insert(0, finder_for)
+    sys.path_importer_cache.clear()
+    multiprocessing.spawn.get_preparation_data = prepare_worker
+    # joblib prepares its workers itself, but they also unpickle this before their first function.
+    multiprocessing.current_process()._config["choir"] = pin_worker
+
+
+def _has_run_only(code):
+    """Reports whether the running script is the code's, and has imported none of its modules yet."""
+    paths = {os.path.realpath(path) for path in code.modules.values() if path}
+    names = {name for (_, name), path in code.modules.items() if path}
+    for name, module in list(sys.modules.items()):
+        if name != "__main__" and name.rpartition(".")[2] in names:
+            if os.path.realpath(getattr(module, "__file__", None) or "") in paths:
+                return False
+    main = sys.modules["__main__"]
+    frames = [frame for frame, _ in traceback.walk_stack(sys._getframe()) if frame.f_globals is vars(main)]
+    with warnings.catch_warnings(), contextlib.suppress(SyntaxError, ValueError):
+        warnings.simplefilter("ignore")
+        compiled = _Loader(_MAIN, main.__file__, code.sources["__main__"]).get_code(_MAIN)
+        return bool(frames) and frames[-1].f_code == compiled
+    return False
+
+
+def _started_by_node():
+    return "CHOIR_FD" in os.environ and "CHOIR_WORKER" not in os.environ  # experiments ignore the digest
+
+
+def _is_child_of_trainer():
+    """Reports whether this process has only inherited CHOIR_FD, and marks it as the trainer if not."""
+    return os.environ.setdefault("CHOIR_PID", str(os.getpid())) != str(os.getpid())
+
+
+def _started_with(flag):
+    return any(word.partition("=")[0] == flag for word in _START[1])
+
+
+def _pin_own_code(restart):
+    """Pins the installed code. If Python may have run other bytes, the script must start again."""
+    code = None if _code else _read_own_code()
+    if code and _has_run_only(code):
+        _pin(code)
+    elif code and restart:
+        _switch(code)
+
+
+def _switch(code, connection=None):
+    """Replaces this process with one that runs the code, and answers on the connection if given."""
+    import subprocess
+    import tempfile
+    folder, arguments, environment = _START
+    if connection:
+        flags = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+        flags.add_argument("--socket")
+        arguments = flags.parse_known_args(arguments)[1]
+        environment = {**environment, "CHOIR_FD": str(connection.fileno())}
+        connection.set_inheritable(True)
+    # The file has no name, so that no other process can read or replace it.
+    file = open(os.memfd_create("code"), "w+") if hasattr(os, "memfd_create") else tempfile.TemporaryFile("w+")
+    json.dump(code.arguments(), file)
+    file.seek(0)
+    os.set_inheritable(file.fileno(), True)
+    sys.stdout.flush()
+    if folder and folder != _working_directory():
+        os.chdir(folder)
+    start = f"{_IMPORT_CHOIR}choir._run({file.fileno()}, {sys.argv[0]!r})"
+    options = subprocess._args_from_interpreter_flags()
+    os.execve(sys.executable, [sys.executable, *options, "-c", start, *arguments], environment)
+
+
+def _run(descriptor, command):
+    """Runs the code that _switch has written, in the place where it was installed."""
+    import runpy
+    with open(descriptor) as file:
+        code = _Code(**json.load(file))
+    _pin(code)
+    sys.argv[0] = command
+    sys.path.insert(0, os.getcwd() if code.module else os.path.dirname(os.path.join(code.dir, code.script)))
+    if code.dir not in sys.path:
+        sys.path.append(code.dir)
+    name = os.path.splitext(code.script)[0].replace("/", ".") if code.module else _MAIN
+    runpy.run_module(name, run_name="__main__", alter_sys=True)
+
+
+def _saved_code(connection, script):
+    """Returns the copy that a node's first message asks for, or None. script is the installed one."""
+    connection.setblocking(True)
+    line = connection.recv(1 << 16, socket.MSG_PEEK).partition(b"\n")[0]
+    if not line:
+        sys.exit()
+    if json.loads(line).get("do") != "switch":
         return None
-    path = os.path.realpath(path)
-    folder = os.path.dirname(path)
-    if package:  # python -m
-        return _Code(path, os.path.normpath(folder + "/.." * len(package.split("."))))
-    code = _Code(path, folder)
-    while os.path.isfile(os.path.join(folder, "__init__.py")) and os.path.basename(folder):
-        folder, name = os.path.split(folder)
-        if name in code.imported:  # the script imports its own package, as Flower's apps do
-            return _Code(path, folder)
-    return code
+    wire = _Wire(connection)
+    saved = json.loads(wire.receive()[1])
+    wire.send({})
+    script = os.path.realpath(script)
+    if script.endswith("/" + saved["script"]):
+        folder = os.path.normpath(script[:-len(saved["script"])])
+    else:
+        folder = _code.dir if _code else saved["dir"]
+    return _Code(folder, saved["script"], saved.get("module", False), saved["sources"])
 
 
-_code = functools.cache(_read_code)  # the code that this process runs
-
-
-def _refuse_stale_bytecode():
-    """Ends the process if it may run other code than its digest names.
-
-    The files stay, because another process that has loaded them must find them too.
-    """
-    if _code() and _code().stale:
-        sys.exit("cached bytecode does not match the trainer's source; remove " + ", ".join(_code().stale))
-
-
-_RUN_MODULE = """import runpy, sys
-sys.path[0] = sys.argv.pop(1)
-runpy.run_module(sys.argv.pop(1), run_name="__main__", alter_sys=True)"""
-
-
-def _switch(connection, folder, script):
-    """Replaces this process with a script in a folder, which then answers on the connection."""
-    flags = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
-    flags.add_argument("--socket")
-    start = [os.path.join(folder, script)]
-    if "/" in script and getattr(sys.modules["__main__"], "__package__", None):  # python -m
-        start = ["-c", _RUN_MODULE, folder, os.path.splitext(script)[0].replace("/", ".")]
-    paths = [folder, os.environ.get("PYTHONPATH"), None if __package__ else os.path.dirname(__file__)]
-    if __package__ and os.path.dirname(os.path.dirname(__file__)) == _code().dir:
-        paths.append(_code().dir)
-    connection.set_inheritable(True)
-    os.execve(sys.executable, [sys.executable, *start, *flags.parse_known_args()[1]],
-              {**os.environ, "CHOIR_FD": str(connection.fileno()),
-               "PYTHONPATH": os.pathsep.join(filter(None, paths))})
+def _choose_code(connection, listening=False):
+    """Switches to the code that a connection needs, unless this process runs it already."""
+    code = _saved_code(connection, os.path.join(_code.dir, _code.script) if _code else "")
+    if not code and listening:  # the owner may have replaced files since the process started
+        code = _read_own_code()
+    if code and (not _code or code.sources != _code.sources):
+        _switch(code, connection)
 
 
 # Kinds of models
@@ -632,7 +893,8 @@ class _Tensors:
 
     def save(self, path, example):
         tensors = self.tensors()
-        body = _encode(tensors, self.describe(example), _ties(tensors), self.untrained(), code=_code())
+        code = _code or _read_own_code()
+        body = _encode(tensors, self.describe(example), _ties(tensors), self.untrained(), code=code)
         with open(path, "wb") as file:
             file.write(body)
 
@@ -698,7 +960,7 @@ class _Tensors:
         return _given["train"](self.model, rows, task)
 
     def evaluate(self, task):
-        return _given["evaluate"](self.model, task) if "evaluate" in _given else (0, 0, 0)
+        return _given["evaluate"](self.model, task) if "evaluate" in _given else (0, None, 0)
 
     def predict(self, x):
         """Returns the outputs of a batch as bytes."""
@@ -914,7 +1176,7 @@ class _Peft(_Torch):
 
     def _write(self, path, tensors, about=None):
         adapter = {"config": _settings(self._config), "files": self._base.files}
-        body = _encode(tensors, about, _ties(tensors), adapter=adapter, code=_code())
+        body = _encode(tensors, about, _ties(tensors), adapter=adapter, code=_code or _read_own_code())
         with open(path, "wb") as file:
             file.write(body)
 
@@ -1137,6 +1399,10 @@ class _Flower(_Tensors):
             self._clients[node] = self._make(node)
         return getattr(self._clients[node], "numpy_client", self._clients[node])  # of to_client()
 
+    def _partition(self, task):
+        """Returns the node's indices for the client's config."""
+        return task._partition
+
     def _declare(self, task):
         """Returns the script's own first arrays. Without any, the job's file says what they are."""
         if self._first is None and self._start is not None:
@@ -1163,25 +1429,26 @@ class _Flower(_Tensors):
                          lr=task.learning_rate, proximal_mu=task.mu, seed=task.seed)
         if task.local_steps:
             config["local_steps"] = task.local_steps
-        config.update(task.settings)
+        config.update(self._partition(task), **task.settings)
         self.model, examples, task.metrics = self._client(task).fit(self.model, config)
         task.corrected = config.mu_read and not task.shift
         return examples
 
     def evaluate(self, task):
         loss, examples, task.metrics = self._client(task).evaluate(
-            self.model, {"server_round": task.round, **task.settings})
+            self.model, {"server_round": task.round, **self._partition(task), **task.settings})
         accuracy = task.metrics.get("accuracy")
-        return examples, None if accuracy is None else round(float(accuracy) * examples), loss
+        return examples, None if accuracy is None else _Accuracy(accuracy), loss
 
 
 class _Config(dict):
-    """A Flower client's configuration, which notices whether the client reads FedProx's μ."""
+    """A Flower client's configuration, which notices whether the client reads FedProx's μ or its indices."""
 
     mu_read = False
 
     def __getitem__(self, key):
         self.mu_read |= key == "proximal_mu"
+        Task._indices_read |= key == "indices"
         return super().__getitem__(key)
 
     def get(self, key, default=None):
@@ -1470,15 +1737,14 @@ def _listen(path, adapter):
     listener.bind(path)
     os.chmod(path, 0o660)
     listener.listen()
+    print(f"listening on {path}", file=sys.stderr, flush=True)
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     while True:
         with listener.accept()[0] as connection:
             if os.fork() == 0:
                 listener.close()
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-                installed = _read_code()
-                if installed and (installed.sources != _code().sources or _code().stale):
-                    _switch(connection, installed.dir, installed.script)
+                _choose_code(connection, listening=True)
                 _answer(connection, adapter)
 
 
@@ -1501,12 +1767,8 @@ def _answer(connection, adapter):
             if task.do == "hello":
                 reply = _hello(request)
                 adapter.prepare()
-                wire.send(reply, _code().describe() if request.get("code") and _code() else b"")
+                wire.send(reply, _code.describe() if request.get("code") and _code else b"")
                 continue
-            if task.do == "switch":
-                wire.send({})
-                _switch(connection, request["dir"], request["script"])
-            _refuse_stale_bytecode()
             if task.model != loaded:  # a name is never used for another model
                 file, loaded = _load(adapter, task, personal), task.model
             task._stored_state = adapter.state
@@ -1565,6 +1827,8 @@ def _seed(task):
 def _train(adapter, file, rows, task):
     _seed(task)
     examples = adapter.train(file, rows, task)
+    if task._partition and not Task._indices_read:
+        warnings.warn("the trainer has not read its node's indices, so the partition has no effect")
     if task.local_steps:
         _check_steps(adapter, rows, task)
     if "state" in vars(task):  # otherwise the loop has not used it, and the stored bytes remain
@@ -1574,6 +1838,7 @@ def _train(adapter, file, rows, task):
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
              "corrected": task.corrected, "local_steps": task.local_steps, **_metrics(task),
+             "read_rounds": Task._rounds_read,
              "erasable": 0 if isinstance(adapter, _Flower) else len(adapter.state)}
     return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
 
@@ -1590,12 +1855,34 @@ def _check_steps(adapter, rows, task):
                          "loop over rows once, or take task.local_steps steps and set task.steps")
 
 
+class _Accuracy(float):
+    """The fraction of correct predictions, which a Flower client reports instead of their number."""
+
+
+def _count(value, what):
+    """Returns an evaluator's count as an int. It allows for the rounding error of a mean times a length."""
+    value = float(value)
+    if not math.isfinite(value) or not math.isclose(value, round(value), rel_tol=1e-5):
+        raise ValueError(f"the evaluator returned {value:g} as the number of {what}; return a count instead "
+                         "of a fraction, and put other values in task.metrics")
+    return round(value)
+
+
 def _evaluate(adapter, file, rows, task):
-    examples, correct, loss = adapter.evaluate(task)
+    result = adapter.evaluate(task)
+    try:
+        examples, correct, loss = () if isinstance(result, dict) else result
+    except (TypeError, ValueError):
+        raise ValueError(f"the evaluator returned {result!r:.60}; return three values: the number of examples, "
+                         "the number of correct predictions (or None) and the mean loss") from None
     if not math.isfinite(loss):
         raise ValueError(f"the loss is {loss}; expected a finite number")
-    return {"examples": int(examples), "correct": int(correct or 0), "loss": float(loss),
-            **_metrics(task)}, b""
+    reply = {"examples": _count(examples, "examples"), "has_correct": correct is not None, "loss": float(loss)}
+    if isinstance(correct, _Accuracy):
+        reply.update(accuracy=float(correct), correct=round(correct * reply["examples"]))
+    elif correct is not None:
+        reply["correct"] = _count(correct, "correct predictions")
+    return {**reply, **_metrics(task)}, b""
 
 
 def _metrics(task):
@@ -1708,3 +1995,10 @@ def _print_stacks(error):
 
 _REQUESTS = {"train": _train, "evaluate": _evaluate, "predict": _predict, "score": _score,
              "generate": _generate}
+
+
+# The sooner a trainer is pinned, the less it has to repeat.
+if _started_by_node() and not _is_child_of_trainer():
+    _pin_own_code(restart=True)
+elif _started_with("--save") or _started_with("--socket"):
+    _pin_own_code(restart=False)  # this program may be no trainer

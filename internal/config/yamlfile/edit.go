@@ -50,7 +50,8 @@ func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 // those keys. The result is empty if no key remains.
 func OmitKeysOf(text, other []byte) (rest []byte, omitted []string, err error) {
 	var doc, otherDoc yaml.Node
-	if err := errors.Join(yaml.Unmarshal(text, &doc), yaml.Unmarshal(other, &otherDoc)); err != nil {
+	err = errors.Join(yaml.Unmarshal(text, &doc), yaml.Unmarshal(other, &otherDoc))
+	if err != nil {
 		return nil, nil, err
 	}
 	if len(doc.Content) == 0 || len(otherDoc.Content) == 0 {

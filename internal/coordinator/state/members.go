@@ -115,8 +115,8 @@ func (t *transition) approveCoordinator(c *choirv1.ApproveCoordinator) error {
 		return fmt.Errorf("coordinator %q has not requested to join", c.Name)
 	}
 	if c.Address != "" && c.Address != j.Address {
-		return fmt.Errorf("coordinator %s changed its address to %s during the approval; approve it "+
-			"again", c.Name, j.Address)
+		return fmt.Errorf("coordinator %s changed its address to %s during the approval; "+
+			"approve it again", c.Name, j.Address)
 	}
 	if err := checkTime(c.TimeMs); err != nil {
 		return err

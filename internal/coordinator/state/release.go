@@ -113,6 +113,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic, Label: label,
 		Train: j.Plan.Train, Validation: j.Plan.Validation, Personalise: spec.Personalise,
 		Encoders: EncoderBlobs(spec), Backtest: j.Backtest, ForDevices: j.Declared().Devices}
+	if protocol.TrainerCode.In(t.Speaks()) {
+		rel.Code = j.Declared().Code
+	}
 	rel.Unmeasured = measured[0].estimate && shown[0].Examples == 0
 	if t.tracksRunOutcomes() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs

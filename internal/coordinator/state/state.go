@@ -240,6 +240,8 @@ type Release struct {
 	// protocol version 5 on.
 	WasPrivate bool `json:",omitempty"`
 
+	// Code is the digest of the trainer's code, if the release names any.
+	Code string `json:",omitempty"`
 	// Encoders holds the blobs of the text encoders that a node needs to serve the release.
 	Encoders []Digest `json:",omitempty"`
 }

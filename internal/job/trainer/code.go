@@ -23,6 +23,8 @@ type Code struct {
 	// Dir is the directory of the files, and Script is the path of the script inside it.
 	Dir    string `json:"dir"`
 	Script string `json:"script"`
+	// Module is true if the script is started with python -m.
+	Module bool `json:"module,omitempty"`
 	// Sources holds the files' contents. A trainer that cannot run a copy of them sends none.
 	Sources map[string][]byte `json:"sources"`
 }
@@ -144,7 +146,7 @@ func (p *Program) matchCode(c *process, want trainercode.Files) error {
 	if err := c.code.check(want); err != nil {
 		return err
 	}
-	if c.kept || c.copyDir != "" || p.Keep == nil || len(want) == 0 || !c.code.IsComplete(want) {
+	if c.kept || c.saved != nil || p.Keep == nil || len(want) == 0 || !c.code.IsComplete(want) {
 		return nil
 	}
 	if err := p.Keep(&c.code); err != nil {

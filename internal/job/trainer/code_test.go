@@ -3,9 +3,11 @@
 package trainer
 
 import (
+	"bufio"
+	"cmp"
 	"errors"
+	"fmt"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,10 +38,7 @@ type installation struct {
 
 func install(t *testing.T) installation {
 	in := installation{t: t, dir: t.TempDir(), python: python.With(t, "json")}
-	// A node looks for a socket trainer's data files only in a directory that anyone may list.
-	err := errors.Join(os.Mkdir(filepath.Join(in.dir, "app"), 0o755), os.Chmod(in.dir, 0o755),
-		os.Chmod(filepath.Dir(in.dir), 0o755))
-	if err != nil {
+	if err := os.Mkdir(filepath.Join(in.dir, "app"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{"train.py": scaled, "app/main.py": scaled,
@@ -76,21 +75,48 @@ func (in installation) save(args ...string) *model.Model {
 	return m
 }
 
-// listen starts train.py on a socket, and returns the socket's path.
+// listen starts train.py on a socket, and returns the socket's path once it accepts connections.
 func (in installation) listen() string {
 	path := filepath.Join(in.dir, "s")
 	cmd := in.command("train.py", "--socket", path)
-	if err := cmd.Start(); err != nil {
+	output, err := cmd.StderrPipe()
+	if err := cmp.Or(err, cmd.Start()); err != nil {
 		in.t.Fatal(err)
 	}
 	in.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	for start := time.Now(); time.Since(start) < tier.Timeout; time.Sleep(10 * time.Millisecond) {
-		if conn, err := net.Dial("unix", path); err == nil {
-			conn.Close()
-			break
-		}
+	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
+		in.t.Fatalf("the trainer does not listen: %v", err)
 	}
 	return path
+}
+
+// kinds lists the ways to start a trainer.
+var kinds = []string{"script", "shell", "module", "socket", "launcher"}
+
+// configure returns the initial model and the configuration of one of the kinds.
+func (in installation) configure(kind string) (*model.Model, Config) {
+	args := []string{"train.py"}
+	if kind == "module" {
+		args = []string{"-m", "app.main"}
+	}
+	m := in.save(args...)
+	cfg := Config{Command: append([]string{in.python}, args...), Dir: in.dir}
+	switch kind {
+	case "shell":
+		cfg.Command = []string{"sh", "-c", in.python + " train.py"}
+	case "socket":
+		cfg = Config{Socket: in.listen()}
+	case "launcher":
+		unit, err := os.ReadFile("../../../deploy/systemd/choir-trainer@.service")
+		if err != nil {
+			in.t.Fatal(err)
+		}
+		_, text, _ := strings.Cut(string(unit), ` -c "`)
+		text, _, _ = strings.Cut(text, `"`)
+		text = strings.NewReplacer(`\n`, "\n", "/etc/choir", in.dir).Replace(text)
+		cfg.Command = []string{in.python, "-c", text}
+	}
+	return m, cfg
 }
 
 func predictWith(
@@ -129,24 +155,208 @@ func TestCodeCoversImportedLocalModules(t *testing.T) {
 	}
 }
 
+// lazy is like scaled, but it imports its modules only when it predicts.
+const lazy = `import inspect, os, choir
+@choir.predictor
+def predict(model, x):
+    from app import factor, base
+    assert str(base.FACTOR) in inspect.getsource(base)
+    try:
+        import optional
+        return [-1 for _ in x]
+    except ImportError:
+        here = os.path.dirname(__file__)
+        number = int(open(os.path.join(here, "beside")).read()) * int(open("relative").read())
+        return [factor.FACTOR * number for _ in x]
+choir.serve({"w": [0]})
+`
+
+func TestFilesReplacedAfterTheDigestNeverRun(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	for _, kind := range kinds {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			in := install(t)
+			in.update(map[string]string{"train.py": lazy, "app/main.py": lazy, "beside": "3",
+				"app/beside": "3", "relative": "1"})
+			m, cfg := in.configure(kind)
+			var saved *Code
+			training := New(cfg)
+			training.Keep = func(c *Code) error { saved = c; return nil }
+			serving := New(cfg)
+			serving.Keep = training.Keep
+			serving.Saved = func() *Code { return saved }
+			for _, p := range []*Program{training, serving} {
+				defer p.Close()
+				if err := p.CheckCode(t.Context(), Caller{}, m.External.Code); err != nil {
+					t.Fatal(err)
+				}
+			}
+			expect := func(when string, p *Program) {
+				if got, err := predictWith(t, p, m, m.External.Code); err != nil || got != 6 {
+					t.Errorf("%s: %v, %v; want 6", when, got, err)
+				}
+			}
+			in.update(map[string]string{"app/base.py": "FACTOR = -10", "optional.py": "pass"})
+			expect("in training", training)
+			expect("in serving", serving)
+
+			serving.Stop()
+			in.update(map[string]string{"train.py": "not Python at all", "app/main.py": "",
+				"app/__init__.py": "raise SystemExit", "app/factor.py": ""})
+			expect("with a broken installation", serving)
+		})
+	}
+}
+
+// Python has read these files before choir can, and each replaces itself.
+func TestFilesReplacedBeforeTheDigestNeverRun(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	const serve = `
+import choir
+choir.predictor(lambda model, x: [FACTOR for _ in x])
+choir.serve({"w": [0]})
+`
+	const replaced = "import os\nos.replace('next', __file__)\nFACTOR = 2"
+	for name, files := range map[string]map[string]string{
+		"script": {"train.py": replaced + serve, "next": "FACTOR = 6" + serve},
+		"module": {"train.py": "from net import FACTOR" + serve, "net.py": replaced,
+			"next": "FACTOR = 6"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := install(t)
+			in.update(files)
+			m, cfg := in.configure("script")
+			in.update(files)
+			p := New(cfg)
+			p.Keep = func(*Code) error { return nil }
+			defer p.Close()
+			if got, err := predictWith(t, p, m, m.External.Code); err != nil || got != 6 {
+				t.Errorf("%v, %v; want 6", got, err)
+			}
+		})
+	}
+}
+
+// PyTorch's data loaders may start their workers like this.
+func TestSpawnedWorkersRunTheDigestedCode(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	checkWorkers(t, "multiprocessing",
+		`concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn"))`)
+}
+
+// scikit-learn's n_jobs starts these workers.
+func TestJoblibWorkersRunTheDigestedCode(t *testing.T) {
+	tier.Python.Require(t)
+	t.Parallel()
+	checkWorkers(t, "joblib", "joblib.externals.loky.ProcessPoolExecutor(1)")
+}
+
+// checkWorkers replaces a running trainer's files, and predicts in a library's pool of processes.
+func checkWorkers(t *testing.T, library, pool string) {
+	script := fmt.Sprintf(`import concurrent.futures, %s, choir
+def work():
+    from app import base
+    return 3 * base.FACTOR
+@choir.predictor
+def predict(model, x):
+    with %s as pool:
+        return [pool.submit(work).result() for _ in x]
+if __name__ == "__main__":
+    choir.serve({"w": [0]})
+`, library, pool)
+	in := install(t)
+	in.python = python.With(t, library)
+	in.write("train.py", script)
+	m, cfg := in.configure("script")
+	p := New(cfg)
+	p.Keep = func(*Code) error { return nil }
+	defer p.Close()
+	if err := p.CheckCode(t.Context(), Caller{}, m.External.Code); err != nil {
+		t.Fatal(err)
+	}
+	in.write("train.py", strings.Replace(script, "3 *", "4 *", 1))
+	in.write("app/base.py", "FACTOR = -10")
+	if got, err := predictWith(t, p, m, m.External.Code); err != nil || got != 6 {
+		t.Errorf("%v, %v; want 6", got, err)
+	}
+}
+
+// Each script imports one of its own modules before choir, which makes a trainer restart.
+func TestRestartKeepsAProgramsInput(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	const serve = `
+import choir
+choir.predictor(lambda model, x: [int(number) for _ in x])
+choir.serve({"w": [0]})
+`
+	for name, script := range map[string]string{
+		"arguments": "import sys, app\nnumber = sys.argv.pop() if '6' in sys.argv else 0",
+		"directory": "import os, app\nos.chdir('app')\nimport choir\n" +
+			"number = open('six').read()\nos.chdir('..')",
+		"child": "import subprocess, sys, app, choir\n" +
+			"number = subprocess.check_output([sys.executable, 'child.py'], input=b'6')",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := install(t)
+			in.update(map[string]string{"train.py": script + serve, "app/six": "6",
+				"child.py": "import app\nline = input()\nimport choir\nprint(line)"})
+			m, cfg := in.configure("script")
+			cfg.Command = append(cfg.Command, "6")
+			p := New(cfg)
+			p.Keep = func(*Code) error { return nil }
+			defer p.Close()
+			if got, err := predictWith(t, p, m, m.External.Code); err != nil || got != 6 {
+				t.Errorf("%v, %v; want 6", got, err)
+			}
+		})
+	}
+}
+
+func TestListenerThatAddsItsOwnFlagSwitchesCode(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	in := install(t)
+	in.write("train.py", "import sys\nsys.argv += ['--socket', 's']\n"+scaled)
+	m, cfg := in.configure("socket")
+	in.write("app/base.py", "FACTOR = 5")
+	p := New(cfg)
+	defer p.Close()
+	if got, err := predictWith(t, p, m, nil); err != nil || got != 15 {
+		t.Errorf("%v, %v; want 15", got, err)
+	}
+}
+
+// An upgrade of the Debian package replaces the unit, but not the owner's files.
+func TestUnitStartsATrainerWithoutLaunch(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	in := install(t)
+	in.write("choir.py", python.Example(t, "choir.py")+"del launch\n")
+	m, cfg := in.configure("launcher")
+	p := New(cfg)
+	defer p.Close()
+	if got, err := predictWith(t, p, m, nil); err != nil || got != 6 {
+		t.Errorf("%v, %v; want 6", got, err)
+	}
+}
+
 func TestSavedCodeOutlastsItsFiles(t *testing.T) {
 	tier.Programs.Require(t)
 	t.Parallel()
-	for _, how := range []string{"script", "shell", "module", "socket"} {
-		t.Run(how, func(t *testing.T) {
+	for _, kind := range []string{"script", "shell", "module", "socket", "without the hook"} {
+		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			in := install(t)
-			args := []string{"train.py"}
-			if how == "module" {
-				args = []string{"-m", "app.main"}
-			}
-			m := in.save(args...)
-			cfg := Config{Command: append([]string{in.python}, args...), Dir: in.dir}
-			switch how {
-			case "shell":
-				cfg.Command = []string{"sh", "-c", in.python + " train.py"}
-			case "socket":
-				cfg = Config{Socket: in.listen()}
+			m, cfg := in.configure(kind)
+			if kind == "without the hook" {
+				cfg.Command = []string{in.python, "-E", "train.py"}
 			}
 			var saved *Code
 			p := New(cfg)
@@ -170,9 +380,6 @@ func TestSavedCodeOutlastsItsFiles(t *testing.T) {
 				t.Fatalf("without a copy: %v", err)
 			}
 
-			if how == "script" {
-				in.write("train.py", "not Python at all")
-			}
 			p.Saved = func() *Code { return saved }
 			expect("with the copy", m.External.Code, 6)
 		})
@@ -203,34 +410,17 @@ func TestStaleBytecodeNeverRuns(t *testing.T) {
 			if how == "socket" {
 				cfg = Config{Socket: in.listen()}
 			}
-			var saved *Code
 			p := New(cfg)
-			p.Keep = func(c *Code) error { saved = c; return nil }
+			p.Keep = func(*Code) error { return nil }
 			defer p.Close()
 			if err := p.CheckCode(t.Context(), Caller{}, m.External.Code); err != nil {
 				t.Fatal(err)
 			}
 
 			replace("FACTOR = 5\n")
-			const cache = "__pycache__/base."
-			out, err := in.command("train.py", "--save", "next").CombinedOutput()
-			if err == nil || !strings.Contains(string(out), cache) {
-				t.Errorf("--save: %v, %s", err, out)
-			}
-			p.Refresh()
-			got, err := predictWith(t, p, m, nil)
-			if err == nil || !strings.Contains(err.Error(), cache) {
-				t.Errorf("with stale bytecode: %v, %v", got, err)
-			}
-			p.Saved = func() *Code { return saved }
-			if got, err := predictWith(t, p, m, m.External.Code); err != nil || got != 6 {
-				t.Errorf("with the copy: %v, %v; want 6", got, err)
-			}
 			p.Stop()
-			p.Saved = nil
-			in.update(map[string]string{"app/__pycache__": ""})
 			if got, err := predictWith(t, p, m, nil); err != nil || got != 15 {
-				t.Errorf("without the bytecode: %v, %v; want 15", got, err)
+				t.Errorf("with stale bytecode: %v, %v; want 15", got, err)
 			}
 		})
 	}

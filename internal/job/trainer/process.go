@@ -33,7 +33,7 @@ type process struct {
 	kept      bool              // Program.Keep has saved that code
 	installed map[string]string // the result of Program.Installed before the process started
 	saved     *Code             // the copy that the process should run; may be nil
-	copyDir   string            // holds the unpacked copy; empty if there is none
+	hookDir   string            // see addStartupHook; empty if there is none
 }
 
 // start starts the command, or connects to the socket.
@@ -44,15 +44,15 @@ func (p *Program) start(ctx context.Context) (_ *process, err error) {
 	}
 	var pipe *os.File
 	if p.cfg.Socket == "" {
-		command, err := p.commandFor(c)
-		if err != nil {
-			return nil, errors.Join(err, os.RemoveAll(c.copyDir))
+		c.cmd = exec.Command(p.cfg.Command[0], p.cfg.Command[1:]...)
+		c.cmd.Dir = p.cfg.Dir
+		c.cmd.Env = append(os.Environ(), p.cfg.Env...)
+		if err := p.addStartupHook(c); err != nil {
+			return nil, errors.Join(err, os.RemoveAll(c.hookDir))
 		}
-		c.cmd = exec.Command(command[0], command[1:]...)
-		c.cmd.Dir, c.cmd.Env = p.cfg.Dir, append(os.Environ(), p.cfg.Env...)
 		if c.conn, pipe, err = spawn(c.cmd); err != nil {
 			err = fmt.Errorf("start the command: %w", err)
-			return nil, errors.Join(err, os.RemoveAll(c.copyDir))
+			return nil, errors.Join(err, os.RemoveAll(c.hookDir))
 		}
 	} else {
 		if c.conn, err = (&net.Dialer{}).DialContext(ctx, "unix", p.cfg.Socket); err != nil {
@@ -80,7 +80,7 @@ func (c *process) stop() (end string) {
 	if c.handshake != nil {
 		<-c.handshake
 	}
-	defer os.RemoveAll(c.copyDir)
+	defer os.RemoveAll(c.hookDir)
 	c.output.finish()
 	if c.cmd == nil {
 		// If this fails, Program.Close removes the named pipe later, along with its directory.

@@ -90,6 +90,8 @@ type Program struct {
 	// Nodes lists the names of the simulated nodes in order. Trained is a callback that receives
 	// the trainer's metrics after each training request.
 	Nodes []string
+	// Indices holds the examples of each of the Nodes if the trainer's own data is partitioned.
+	Indices []Indices
 	// Schema describes the rows of sessions that have no schema, or is nil. Experiments set it,
 	// because their nodes get features instead of rows.
 	Schema  *schemas.Schema
@@ -113,6 +115,7 @@ type Program struct {
 	// discarded, respectively.
 	accepted, dropped nameSet
 	evaluates         atomic.Bool // the trainer has announced an evaluator
+	readRounds        atomic.Bool // see ReadRounds
 	refresh           atomic.Bool // see Refresh
 
 	reported atomic.Pointer[Code] // see Reported
@@ -318,9 +321,12 @@ func (p *Program) begin(ctx context.Context) error {
 	return nil
 }
 
-// handshake sends a new process the protocol version and the path of its log pipe, and checks the
-// reply.
+// handshake sends a new process its saved code, the protocol version and the path of its log pipe,
+// and checks the reply.
 func (p *Program) handshake(ctx context.Context, c *process) error {
+	if err := c.switchToSaved(ctx); err != nil {
+		return err
+	}
 	hello := &request{Do: "hello", Protocol: protocolVersion, Log: c.log}
 	if p.Keep != nil {
 		hello.Code = true
@@ -345,8 +351,5 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 	}
 	c.code = code
 	p.reported.Store(&code)
-	if switched, err := p.switchToSaved(ctx, c); !switched {
-		return err
-	}
-	return p.handshake(ctx, c)
+	return nil
 }

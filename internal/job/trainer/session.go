@@ -36,6 +36,8 @@ type Session struct {
 	// Code is the code that the trainer must have. If it is empty, any code will do.
 	Code trainercode.Files
 
+	Rounds uint64 // number of the run's last planned round; 0 outside a run
+
 	Settings json.RawMessage         // the job's trainer settings; may be nil
 	Reports  bool                    // whether to collect the trainer's custom metrics
 	Trained  []trainermetrics.Metric // metrics from the last call to Train
@@ -116,7 +118,8 @@ func (s *Session) Job() string { return s.caller.Job }
 // request builds a request for the session's model with the given number of rows.
 func (s *Session) request(do string, rows int) *request {
 	q := &request{Do: do, Caller: s.caller, Model: s.file.Name(), body: s.Personal,
-		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.caller.Node)}
+		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.caller.Node),
+		Rounds: s.Rounds, Indices: s.program.indicesOf(s.caller.Node)}
 	n := s.model.Network
 	if rows > 0 {
 		q.Rows, q.Input, q.Outputs, q.Loss = rows, n.Spec().Input, n.Outputs(), n.Spec().Loss
@@ -171,33 +174,49 @@ func (s *Session) Probe(ctx context.Context) error {
 	return s.Predict(ctx, s.model.Statistics.Synthetic(rows, 1), out)
 }
 
-// Evaluate has the trainer evaluate the model on the trainer's own data.
-func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) {
+// Evaluate has the trainer evaluate the model on the trainer's own data. The result's loss has the
+// limited range that nodes report. Experiments read s.Exact instead, so they allow negative losses.
+func (s *Session) Evaluate(ctx context.Context) (model.Evaluation, error) {
+	simulated := s.program.Nodes != nil
+	return s.evaluate(ctx, s.request("evaluate", 0), simulated)
+}
+
+func (s *Session) evaluate(
+	ctx context.Context, q *request, allowNegative bool,
+) (e model.Evaluation, err error) {
+	if len(q.Indices.Train) > 0 && len(q.Indices.Test) == 0 {
+		return e, nil // a mean over no examples would fail in most evaluators
+	}
 	err = s.program.do(ctx, s.caller, s.Code, func(c *process) error {
-		r, err := c.roundTrip(ctx, s.request("evaluate", 0), nil)
+		r, err := c.roundTrip(ctx, q, nil)
 		if err != nil {
 			return err
 		}
-		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples || r.Loss < 0 {
+		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples ||
+			r.Loss < 0 && !allowNegative {
 			return fmt.Errorf("the process reported an invalid evaluation (%d correct of %d examples, "+
 				"loss %v); expected 0 ≤ correct ≤ examples ≤ %d and a non-negative loss",
 				r.Correct, r.Examples, r.Loss, fedavg.MaxExamples)
 		}
-		e = model.Reported(r.Examples, r.Correct, r.Loss)
+		e = model.Reported(r.Examples, r.Correct, max(r.Loss, 0))
 		e.Reported = s.metricsOf(r, "", r.Examples)
+		s.Exact.setEvaluation(r)
 		return nil
 	})
 	return e, err
 }
 
-// Loss implements fedavg.Trainer. For a trainer with its own data, it returns the loss from
-// Evaluate.
-func (s *Session) Loss(ctx context.Context) (float64, error) {
+// Loss implements fedavg.Trainer. For a trainer with its own data, it returns the evaluator's loss.
+func (s *Session) Loss(ctx context.Context) (_ float64, err error) {
 	if s.Source != nil {
 		return s.sourceLoss(ctx)
 	}
 	if s.X == nil {
-		e, err := s.Evaluate(ctx)
+		q := s.request("evaluate", 0)
+		if q.Indices, err = q.Indices.forTrainingLoss(); err != nil {
+			return 0, err
+		}
+		e, err := s.evaluate(ctx, q, false) // the loss becomes a weight
 		return e.MeanLoss(), err
 	}
 	n := s.model.Network
@@ -267,7 +286,7 @@ func (s *Session) Train(
 		if err != nil {
 			return err
 		}
-		examples = cmp.Or(r.Examples, q.Rows)
+		examples = cmp.Or(r.Examples, q.Rows, len(q.Indices.Train))
 		steps = cmp.Or(r.Steps, l.Steps, q.Epochs*((examples-1)/q.Batch+1))
 		switch {
 		case examples < 1 || steps < 1:
@@ -285,6 +304,9 @@ func (s *Session) Train(
 		}
 		if err := s.checkUntied(before); err != nil {
 			return err
+		}
+		if r.ReadRounds {
+			s.program.readRounds.Store(true)
 		}
 		s.Erasable = r.Erasable
 		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.TrainingPrefix, examples)

@@ -180,6 +180,7 @@ func (externalBackend) open(
 		return nil, err
 	}
 	session.Code = code
+	session.Rounds = t.GetJob().GetRounds()
 	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
 	session.Reports = s.ReportsTrainerMetrics()

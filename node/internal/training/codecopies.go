@@ -17,8 +17,8 @@ import (
 )
 
 // codeCopies is the directory in which a node saves each version of its own trainer that a job or a
-// release has needed. A copy outlasts its release, because a rollback may need it again. Only the
-// node's trainer supplies copies, so no job can add code.
+// release has needed. Only the node's trainer supplies copies, so no job can add code. PruneCode
+// removes them.
 type codeCopies string
 
 func (dir codeCopies) path(files trainercode.Files) string {
@@ -46,6 +46,8 @@ func (dir codeCopies) load(files trainercode.Files) *outside.Code {
 	return code
 }
 
+const notePrefix = "release-"
+
 // notePath returns the file that lists the code with which the node first served a model that
 // names none. It depends on the weights, because a rollback gives them a new version number.
 func (dir codeCopies) notePath(m *model.Model) string {
@@ -54,7 +56,7 @@ func (dir codeCopies) notePath(m *model.Model) string {
 	for part := range slices.Chunk(m.Params, 1<<16) {
 		_ = binary.Write(h, binary.LittleEndian, part) // cannot fail for a hash
 	}
-	return filepath.Join(string(dir), fmt.Sprintf("release-%x.json", h.Sum(nil)))
+	return filepath.Join(string(dir), fmt.Sprintf("%s%x.json", notePrefix, h.Sum(nil)))
 }
 
 // remember saves a copy of some code, and makes it the code of a model that names none.
@@ -70,12 +72,20 @@ func (dir codeCopies) remember(m *model.Model, code *outside.Code) error {
 }
 
 // codeOf returns the code that a model names, or else the remembered code if its copy still exists.
-func (dir codeCopies) codeOf(m *model.Model) (files trainercode.Files) {
+func (dir codeCopies) codeOf(m *model.Model) trainercode.Files {
 	if len(m.External.Code) > 0 {
 		return m.External.Code
 	}
-	body, err := os.ReadFile(dir.notePath(m))
-	if err != nil || json.Unmarshal(body, &files) != nil || dir.load(files) == nil {
+	if files := readNote(dir.notePath(m)); dir.load(files) != nil {
+		return files
+	}
+	return nil
+}
+
+// readNote returns the code that a note lists, or nil if the note is missing or damaged.
+func readNote(path string) (files trainercode.Files) {
+	body, err := os.ReadFile(path)
+	if err != nil || json.Unmarshal(body, &files) != nil {
 		return nil
 	}
 	return files

@@ -59,6 +59,18 @@ func (ps *predictors) hold(p *outside.Program) (release func()) {
 	}
 }
 
+// inUse returns the digests of the code that loaded models run.
+func (ps *predictors) inUse() (digests []string) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for digest, p := range ps.byCode {
+		if ps.models[p] > 0 {
+			digests = append(digests, digest)
+		}
+	}
+	return digests
+}
+
 func (ps *predictors) all() (programs []*outside.Program) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

@@ -23,6 +23,8 @@ type Programs struct {
 	models      map[string]Programs // per-model trainers, by model name
 	// ownData is true if trainers may read data of their own instead of the node's tables.
 	ownData bool
+
+	codeDir string // holds the saved code of all trainers
 }
 
 // OpenPrograms validates a trainer configuration and returns its programs without starting them.
@@ -35,6 +37,7 @@ func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 	copies := filepath.Join(dir, "trainer-code")
 	p := newPrograms(cfg, copies)
 	p.models = map[string]Programs{}
+	p.codeDir = copies
 	p.ownData = !cfg.TablesOnly
 	for name, own := range cfg.Models {
 		own.Files = cfg.Files
@@ -54,6 +57,9 @@ func newPrograms(cfg outside.Config, dir string) Programs {
 	p.rounds.Keep = copies.save
 	return p
 }
+
+// HasTrainer reports whether the node has a trainer.
+func (p Programs) HasTrainer() bool { return p.rounds != nil }
 
 // MayReadOwnData reports whether the node accepts jobs in which the trainer reads its own data
 // rather than the node's tables.

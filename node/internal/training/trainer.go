@@ -92,6 +92,8 @@ type Trainer struct {
 
 	// metricsAllowed is true if the privacy officers allow nodes to send metrics about their rows.
 	metricsAllowed atomic.Bool
+	// unusedSince says since when each file of saved code has been unused. Only PruneCode uses it.
+	unusedSince map[string]time.Time
 
 	busy       atomic.Bool // true while an update is being computed
 	epochTimes epochTimes

@@ -2132,6 +2132,7 @@ type PollRequest struct {
 	Parts         [][]byte `protobuf:"bytes,141,rep,name=parts,proto3" json:"parts,omitempty"`
 	Models        [][]byte `protobuf:"bytes,142,rep,name=models,proto3" json:"models,omitempty"`                                  // blob ids of the models of the node's latest tasks; at most 8
 	EncloseBytes  uint32   `protobuf:"varint,143,opt,name=enclose_bytes,json=encloseBytes,proto3" json:"enclose_bytes,omitempty"` // maximum size of PollReply.enclosure; at most 65,536
+	HasTrainer    bool     `protobuf:"varint,22,opt,name=has_trainer,json=hasTrainer,proto3" json:"has_trainer,omitempty"`        // asks for PollReply.needed_code
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2318,6 +2319,13 @@ func (x *PollRequest) GetEncloseBytes() uint32 {
 		return x.EncloseBytes
 	}
 	return 0
+}
+
+func (x *PollRequest) GetHasTrainer() bool {
+	if x != nil {
+		return x.HasTrainer
+	}
+	return false
 }
 
 // Progress describes a node's progress on a task. It includes no counts of rows or training steps.
@@ -3076,9 +3084,10 @@ type PollReply struct {
 	Stay bool `protobuf:"varint,270,opt,name=stay,proto3" json:"stay,omitempty"`
 	// The officer's cap, which a device enforces on its own ledger. Both are 0 if there is no cap, and
 	// for other nodes.
-	CapEpsilon    float64    `protobuf:"fixed64,30,opt,name=cap_epsilon,json=capEpsilon,proto3" json:"cap_epsilon,omitempty"`
-	CapDelta      float64    `protobuf:"fixed64,31,opt,name=cap_delta,json=capDelta,proto3" json:"cap_delta,omitempty"`
-	MaskRules     *MaskRules `protobuf:"bytes,271,opt,name=mask_rules,json=maskRules,proto3" json:"mask_rules,omitempty"` // absent before protocol 7, and for devices
+	CapEpsilon    float64     `protobuf:"fixed64,30,opt,name=cap_epsilon,json=capEpsilon,proto3" json:"cap_epsilon,omitempty"`
+	CapDelta      float64     `protobuf:"fixed64,31,opt,name=cap_delta,json=capDelta,proto3" json:"cap_delta,omitempty"`
+	MaskRules     *MaskRules  `protobuf:"bytes,271,opt,name=mask_rules,json=maskRules,proto3" json:"mask_rules,omitempty"`   // absent before protocol 7, and for devices
+	NeededCode    *NeededCode `protobuf:"bytes,23,opt,name=needed_code,json=neededCode,proto3" json:"needed_code,omitempty"` // set if the request has has_trainer; absent before protocol 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3295,6 +3304,59 @@ func (x *PollReply) GetMaskRules() *MaskRules {
 	return nil
 }
 
+func (x *PollReply) GetNeededCode() *NeededCode {
+	if x != nil {
+		return x.NeededCode
+	}
+	return nil
+}
+
+// The trainer code that unfinished jobs and undeleted releases need. A node removes other copies.
+type NeededCode struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted digests. An empty one means that a release names no code, although it may need some.
+	Digests       []string `protobuf:"bytes,1,rep,name=digests,proto3" json:"digests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NeededCode) Reset() {
+	*x = NeededCode{}
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NeededCode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NeededCode) ProtoMessage() {}
+
+func (x *NeededCode) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NeededCode.ProtoReflect.Descriptor instead.
+func (*NeededCode) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *NeededCode) GetDigests() []string {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
 // MaskRules tells a node what it may report about rows that it has added to masked sums.
 type MaskRules struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -3308,7 +3370,7 @@ type MaskRules struct {
 
 func (x *MaskRules) Reset() {
 	*x = MaskRules{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3320,7 +3382,7 @@ func (x *MaskRules) String() string {
 func (*MaskRules) ProtoMessage() {}
 
 func (x *MaskRules) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3333,7 +3395,7 @@ func (x *MaskRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskRules.ProtoReflect.Descriptor instead.
 func (*MaskRules) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MaskRules) GetAlertCodes() bool {
@@ -3362,7 +3424,7 @@ type Enclosure struct {
 
 func (x *Enclosure) Reset() {
 	*x = Enclosure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3436,7 @@ func (x *Enclosure) String() string {
 func (*Enclosure) ProtoMessage() {}
 
 func (x *Enclosure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3449,7 @@ func (x *Enclosure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enclosure.ProtoReflect.Descriptor instead.
 func (*Enclosure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Enclosure) GetBase() []byte {
@@ -3415,7 +3477,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3427,7 +3489,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3440,7 +3502,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -3478,7 +3540,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3490,7 +3552,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3503,7 +3565,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -3547,7 +3609,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3559,7 +3621,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3572,7 +3634,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -3608,7 +3670,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3620,7 +3682,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3633,7 +3695,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -3660,7 +3722,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3672,7 +3734,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3747,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -3712,7 +3774,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3786,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +3799,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3827,7 +3889,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3839,7 +3901,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3852,7 +3914,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -4100,7 +4162,7 @@ type LabelStatuses struct {
 
 func (x *LabelStatuses) Reset() {
 	*x = LabelStatuses{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4112,7 +4174,7 @@ func (x *LabelStatuses) String() string {
 func (*LabelStatuses) ProtoMessage() {}
 
 func (x *LabelStatuses) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4125,7 +4187,7 @@ func (x *LabelStatuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelStatuses.ProtoReflect.Descriptor instead.
 func (*LabelStatuses) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LabelStatuses) GetNoneOf() []string {
@@ -4166,7 +4228,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4178,7 +4240,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4191,7 +4253,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -4254,7 +4316,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4266,7 +4328,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4279,7 +4341,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -4334,7 +4396,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4346,7 +4408,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4359,7 +4421,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -4384,7 +4446,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4458,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4471,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 // JobSpec describes what to train and how. A field must not be zero unless its comment gives zero a
@@ -4537,7 +4599,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4549,7 +4611,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4562,7 +4624,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *JobSpec) GetName() string {
@@ -5018,7 +5080,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5092,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5105,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -5078,7 +5140,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5152,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5165,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -5133,7 +5195,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5145,7 +5207,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5158,7 +5220,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -5221,7 +5283,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5233,7 +5295,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5246,7 +5308,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -5306,7 +5368,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5318,7 +5380,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5331,7 +5393,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -5415,7 +5477,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5489,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5502,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -5472,7 +5534,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5546,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5559,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -5568,7 +5630,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5580,7 +5642,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +5655,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -5629,7 +5691,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5641,7 +5703,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5654,7 +5716,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -5694,7 +5756,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5706,7 +5768,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5719,7 +5781,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -5763,7 +5825,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5775,7 +5837,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5788,7 +5850,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -5827,7 +5889,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +5901,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +5914,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 type ReleaseRequest struct {
@@ -5870,7 +5932,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5882,7 +5944,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5895,7 +5957,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -5975,7 +6037,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5987,7 +6049,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6000,7 +6062,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -6188,7 +6250,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6200,7 +6262,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6213,7 +6275,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -6270,7 +6332,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6282,7 +6344,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6295,7 +6357,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -6364,7 +6426,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6376,7 +6438,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6389,7 +6451,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Variant) GetName() string {
@@ -6477,7 +6539,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6551,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6564,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -6619,7 +6681,7 @@ type BaselineMetrics struct {
 
 func (x *BaselineMetrics) Reset() {
 	*x = BaselineMetrics{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6631,7 +6693,7 @@ func (x *BaselineMetrics) String() string {
 func (*BaselineMetrics) ProtoMessage() {}
 
 func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6644,7 +6706,7 @@ func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BaselineMetrics.ProtoReflect.Descriptor instead.
 func (*BaselineMetrics) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *BaselineMetrics) GetMetric() int64 {
@@ -6702,7 +6764,7 @@ type Scorecard struct {
 
 func (x *Scorecard) Reset() {
 	*x = Scorecard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6714,7 +6776,7 @@ func (x *Scorecard) String() string {
 func (*Scorecard) ProtoMessage() {}
 
 func (x *Scorecard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6727,7 +6789,7 @@ func (x *Scorecard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scorecard.ProtoReflect.Descriptor instead.
 func (*Scorecard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Scorecard) GetMetric() string {
@@ -6822,7 +6884,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6834,7 +6896,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6847,7 +6909,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Standing) GetMetric() *Figure {
@@ -6970,7 +7032,7 @@ type Backtest struct {
 
 func (x *Backtest) Reset() {
 	*x = Backtest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6982,7 +7044,7 @@ func (x *Backtest) String() string {
 func (*Backtest) ProtoMessage() {}
 
 func (x *Backtest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6995,7 +7057,7 @@ func (x *Backtest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backtest.ProtoReflect.Descriptor instead.
 func (*Backtest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Backtest) GetMetric() string {
@@ -7089,7 +7151,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7163,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7176,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Figure) GetKey() string {
@@ -7159,7 +7221,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7171,7 +7233,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7184,7 +7246,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -7237,7 +7299,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7249,7 +7311,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7262,7 +7324,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -7312,7 +7374,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7324,7 +7386,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7337,7 +7399,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -7367,7 +7429,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7441,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7392,7 +7454,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Straggler) GetNode() string {
@@ -7438,7 +7500,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7450,7 +7512,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7463,7 +7525,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -7519,7 +7581,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7531,7 +7593,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7544,7 +7606,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -7610,7 +7672,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7622,7 +7684,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7635,7 +7697,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -7693,7 +7755,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7705,7 +7767,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7718,7 +7780,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -7754,7 +7816,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7766,7 +7828,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7779,7 +7841,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -7806,7 +7868,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7818,7 +7880,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7831,7 +7893,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -7865,7 +7927,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7877,7 +7939,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7890,7 +7952,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -7965,7 +8027,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7977,7 +8039,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7990,7 +8052,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -8008,7 +8070,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8020,7 +8082,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8033,7 +8095,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 type ListNodesRequest struct {
@@ -8046,7 +8108,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8058,7 +8120,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8071,7 +8133,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -8098,7 +8160,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8110,7 +8172,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8123,7 +8185,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -8176,7 +8238,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8188,7 +8250,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8201,7 +8263,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -8364,7 +8426,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8376,7 +8438,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8389,7 +8451,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -8432,7 +8494,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8444,7 +8506,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8457,7 +8519,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Uptake) GetModel() string {
@@ -8529,7 +8591,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8541,7 +8603,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8554,7 +8616,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -8596,7 +8658,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8608,7 +8670,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8621,7 +8683,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -8654,7 +8716,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8666,7 +8728,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8679,7 +8741,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -8697,7 +8759,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8709,7 +8771,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8722,7 +8784,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 type RevokePersonRequest struct {
@@ -8736,7 +8798,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8748,7 +8810,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8761,7 +8823,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -8786,7 +8848,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8798,7 +8860,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8811,7 +8873,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 type ListJoinsRequest struct {
@@ -8822,7 +8884,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8834,7 +8896,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8847,7 +8909,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 type ListJoinsReply struct {
@@ -8859,7 +8921,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8871,7 +8933,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8884,7 +8946,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -8907,7 +8969,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8919,7 +8981,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8932,7 +8994,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -8981,7 +9043,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8993,7 +9055,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9006,7 +9068,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -9038,7 +9100,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9050,7 +9112,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9063,7 +9125,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -9075,7 +9137,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9087,7 +9149,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9100,7 +9162,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -9118,7 +9180,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9130,7 +9192,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9143,7 +9205,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 type ListCertificatesRequest struct {
@@ -9154,7 +9216,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9166,7 +9228,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9179,7 +9241,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 type ListCertificatesReply struct {
@@ -9197,7 +9259,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9209,7 +9271,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9222,7 +9284,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -9265,7 +9327,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9277,7 +9339,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9290,7 +9352,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -9325,7 +9387,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9337,7 +9399,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9350,7 +9412,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -9387,7 +9449,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9399,7 +9461,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9412,7 +9474,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -9458,7 +9520,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9470,7 +9532,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9483,7 +9545,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 type RenewCoordinatorRequest struct {
@@ -9495,7 +9557,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9507,7 +9569,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9520,7 +9582,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -9538,7 +9600,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9550,7 +9612,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9563,7 +9625,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 type AdmitOfficerRequest struct {
@@ -9578,7 +9640,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9590,7 +9652,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9603,7 +9665,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -9642,7 +9704,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9654,7 +9716,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9667,7 +9729,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 type ListJobsRequest struct {
@@ -9680,7 +9742,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9692,7 +9754,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9705,7 +9767,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -9732,7 +9794,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9744,7 +9806,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9757,7 +9819,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -9788,7 +9850,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9800,7 +9862,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9813,7 +9875,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -9872,7 +9934,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +9946,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +9959,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -9937,7 +9999,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9949,7 +10011,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9962,7 +10024,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -9980,7 +10042,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9992,7 +10054,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10005,7 +10067,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 type DeleteReleaseRequest struct {
@@ -10018,7 +10080,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10030,7 +10092,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10043,7 +10105,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -10068,7 +10130,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10080,7 +10142,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10093,7 +10155,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 type PushRequest struct {
@@ -10111,7 +10173,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10123,7 +10185,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10136,7 +10198,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -10222,7 +10284,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10234,7 +10296,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10247,7 +10309,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -10277,7 +10339,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10289,7 +10351,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10302,7 +10364,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -10343,7 +10405,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10355,7 +10417,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10368,7 +10430,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -10395,7 +10457,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10407,7 +10469,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10420,7 +10482,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -10483,7 +10545,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10495,7 +10557,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10508,7 +10570,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -10637,7 +10699,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10649,7 +10711,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10662,7 +10724,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -10713,7 +10775,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10725,7 +10787,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10738,7 +10800,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -10814,7 +10876,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10826,7 +10888,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10839,7 +10901,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *JobChange) GetKey() string {
@@ -10871,7 +10933,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10883,7 +10945,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10896,7 +10958,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -11006,7 +11068,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11018,7 +11080,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11031,7 +11093,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *JobStatus) GetHeld() uint64 {
@@ -11415,7 +11477,7 @@ type RunStatus struct {
 
 func (x *RunStatus) Reset() {
 	*x = RunStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11427,7 +11489,7 @@ func (x *RunStatus) String() string {
 func (*RunStatus) ProtoMessage() {}
 
 func (x *RunStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11440,7 +11502,7 @@ func (x *RunStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunStatus.ProtoReflect.Descriptor instead.
 func (*RunStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RunStatus) GetNumber() uint64 {
@@ -11581,7 +11643,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11593,7 +11655,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11606,7 +11668,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -11667,7 +11729,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11679,7 +11741,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11692,7 +11754,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -11835,7 +11897,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11847,7 +11909,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11860,7 +11922,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -11916,7 +11978,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11928,7 +11990,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11941,7 +12003,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -12016,7 +12078,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12028,7 +12090,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12041,7 +12103,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -12077,7 +12139,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12089,7 +12151,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12102,7 +12164,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -12223,7 +12285,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12235,7 +12297,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12248,7 +12310,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -12329,7 +12391,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12341,7 +12403,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12354,7 +12416,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 type PolicyRequest struct {
@@ -12365,7 +12427,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12377,7 +12439,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12390,7 +12452,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 type Policy struct {
@@ -12414,7 +12476,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12426,7 +12488,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12439,7 +12501,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -12507,7 +12569,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12519,7 +12581,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12532,7 +12594,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -12550,7 +12612,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12562,7 +12624,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12575,7 +12637,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 type ProposeRequest struct {
@@ -12587,7 +12649,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12599,7 +12661,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12612,7 +12674,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -12634,7 +12696,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12646,7 +12708,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12659,7 +12721,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -12709,7 +12771,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12721,7 +12783,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12734,7 +12796,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -12818,7 +12880,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12830,7 +12892,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12843,7 +12905,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -12925,7 +12987,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12937,7 +12999,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12950,7 +13012,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -13104,7 +13166,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13116,7 +13178,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13129,7 +13191,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -13185,7 +13247,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13197,7 +13259,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13210,7 +13272,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Sighting) GetNode() string {
@@ -13357,7 +13419,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13369,7 +13431,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13382,7 +13444,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -13416,7 +13478,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13428,7 +13490,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13441,7 +13503,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -13468,7 +13530,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13480,7 +13542,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13493,7 +13555,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -13518,7 +13580,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13530,7 +13592,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13543,7 +13605,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 type CommittedReply struct {
@@ -13555,7 +13617,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13567,7 +13629,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13580,7 +13642,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -13654,7 +13716,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13666,7 +13728,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13679,7 +13741,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -14406,7 +14468,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14418,7 +14480,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14431,7 +14493,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -14451,7 +14513,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14463,7 +14525,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14476,7 +14538,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -14508,7 +14570,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14520,7 +14582,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14533,7 +14595,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Act) GetName() string {
@@ -14581,7 +14643,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14593,7 +14655,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14606,7 +14668,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -14629,7 +14691,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14641,7 +14703,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14654,7 +14716,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -14703,7 +14765,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14715,7 +14777,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14728,7 +14790,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -14761,7 +14823,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14773,7 +14835,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14786,7 +14848,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -14812,7 +14874,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14824,7 +14886,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14837,7 +14899,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CreateToken) GetId() string {
@@ -14902,7 +14964,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14914,7 +14976,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14927,7 +14989,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -14976,7 +15038,7 @@ type RenewDevice struct {
 
 func (x *RenewDevice) Reset() {
 	*x = RenewDevice{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14988,7 +15050,7 @@ func (x *RenewDevice) String() string {
 func (*RenewDevice) ProtoMessage() {}
 
 func (x *RenewDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15001,7 +15063,7 @@ func (x *RenewDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDevice.ProtoReflect.Descriptor instead.
 func (*RenewDevice) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RenewDevice) GetName() string {
@@ -15028,7 +15090,7 @@ type ExpireDevices struct {
 
 func (x *ExpireDevices) Reset() {
 	*x = ExpireDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15040,7 +15102,7 @@ func (x *ExpireDevices) String() string {
 func (*ExpireDevices) ProtoMessage() {}
 
 func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15053,7 +15115,7 @@ func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDevices.ProtoReflect.Descriptor instead.
 func (*ExpireDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ExpireDevices) GetTimeMs() int64 {
@@ -15091,7 +15153,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15103,7 +15165,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15116,7 +15178,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -15245,7 +15307,7 @@ type JobRoutine struct {
 
 func (x *JobRoutine) Reset() {
 	*x = JobRoutine{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15257,7 +15319,7 @@ func (x *JobRoutine) String() string {
 func (*JobRoutine) ProtoMessage() {}
 
 func (x *JobRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15270,7 +15332,7 @@ func (x *JobRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRoutine.ProtoReflect.Descriptor instead.
 func (*JobRoutine) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *JobRoutine) GetAt() string {
@@ -15311,7 +15373,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15323,7 +15385,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15336,7 +15398,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *Reads) GetTable() string {
@@ -15394,7 +15456,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15406,7 +15468,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15419,7 +15481,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -15473,7 +15535,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15485,7 +15547,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15498,7 +15560,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -15640,7 +15702,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15652,7 +15714,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15665,7 +15727,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -15712,7 +15774,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15724,7 +15786,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15737,7 +15799,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -15794,7 +15856,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15806,7 +15868,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15819,7 +15881,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Share) GetNode() string {
@@ -15850,7 +15912,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15862,7 +15924,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15875,7 +15937,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -15926,7 +15988,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15938,7 +16000,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15951,7 +16013,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -15996,7 +16058,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16008,7 +16070,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16021,7 +16083,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -16067,7 +16129,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16079,7 +16141,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16092,7 +16154,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -16155,7 +16217,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16167,7 +16229,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16180,7 +16242,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *Accepted) GetNode() string {
@@ -16217,7 +16279,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16229,7 +16291,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16242,7 +16304,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -16286,7 +16348,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16298,7 +16360,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16311,7 +16373,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -16386,7 +16448,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16398,7 +16460,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16411,7 +16473,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -16553,7 +16615,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16565,7 +16627,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16578,7 +16640,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *Estimate) GetNodes() uint64 {
@@ -16658,7 +16720,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16670,7 +16732,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16683,7 +16745,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -16739,7 +16801,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16751,7 +16813,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16764,7 +16826,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -16851,7 +16913,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16863,7 +16925,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16876,7 +16938,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -16961,7 +17023,7 @@ type GateDecision struct {
 
 func (x *GateDecision) Reset() {
 	*x = GateDecision{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16973,7 +17035,7 @@ func (x *GateDecision) String() string {
 func (*GateDecision) ProtoMessage() {}
 
 func (x *GateDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16986,7 +17048,7 @@ func (x *GateDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateDecision.ProtoReflect.Descriptor instead.
 func (*GateDecision) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *GateDecision) GetNewest() uint64 {
@@ -17023,7 +17085,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17035,7 +17097,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17048,7 +17110,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -17095,7 +17157,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17107,7 +17169,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17120,7 +17182,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -17139,7 +17201,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17151,7 +17213,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17164,7 +17226,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -17184,7 +17246,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17196,7 +17258,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17209,7 +17271,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -17235,7 +17297,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17247,7 +17309,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17260,7 +17322,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -17280,7 +17342,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17292,7 +17354,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17305,7 +17367,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -17325,7 +17387,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17337,7 +17399,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17350,7 +17412,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -17382,7 +17444,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17394,7 +17456,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17407,7 +17469,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -17474,7 +17536,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17486,7 +17548,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17499,7 +17561,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -17549,7 +17611,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17561,7 +17623,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17574,7 +17636,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -17603,7 +17665,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17615,7 +17677,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17628,7 +17690,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -17677,7 +17739,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17689,7 +17751,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17702,7 +17764,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -17803,7 +17865,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17815,7 +17877,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17828,7 +17890,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -17878,7 +17940,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17890,7 +17952,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17903,7 +17965,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -17941,7 +18003,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17953,7 +18015,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17966,7 +18028,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *EndJob) GetJob() string {
@@ -18032,7 +18094,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18044,7 +18106,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18057,7 +18119,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -18114,7 +18176,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18126,7 +18188,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18139,7 +18201,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -18174,7 +18236,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18186,7 +18248,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18199,7 +18261,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -18228,7 +18290,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18240,7 +18302,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18253,7 +18315,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -18291,7 +18353,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18303,7 +18365,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18316,7 +18378,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -18359,7 +18421,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18371,7 +18433,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18384,7 +18446,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -18415,7 +18477,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18427,7 +18489,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18440,7 +18502,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -18485,7 +18547,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18497,7 +18559,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18510,7 +18572,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *RollBack) GetModel() string {
@@ -18561,7 +18623,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18573,7 +18635,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18586,7 +18648,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -18628,7 +18690,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18640,7 +18702,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18653,7 +18715,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -18681,7 +18743,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18693,7 +18755,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18706,7 +18768,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -18730,7 +18792,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18742,7 +18804,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18755,7 +18817,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -18786,7 +18848,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18798,7 +18860,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18811,7 +18873,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -18846,7 +18908,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18858,7 +18920,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18871,7 +18933,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -18899,7 +18961,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18911,7 +18973,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18924,7 +18986,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -18949,7 +19011,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18961,7 +19023,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18974,7 +19036,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 type ListOrdersRequest struct {
@@ -18987,7 +19049,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18999,7 +19061,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19012,7 +19074,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -19040,7 +19102,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19052,7 +19114,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19065,7 +19127,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -19101,7 +19163,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19113,7 +19175,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19126,7 +19188,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *MovedNode) GetName() string {
@@ -19164,7 +19226,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19176,7 +19238,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19189,7 +19251,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -19242,7 +19304,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19254,7 +19316,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19267,7 +19329,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -19333,7 +19395,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19345,7 +19407,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19358,7 +19420,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -19402,7 +19464,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19414,7 +19476,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19427,7 +19489,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -19464,7 +19526,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19476,7 +19538,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19489,7 +19551,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -19537,7 +19599,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19549,7 +19611,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19562,7 +19624,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -19588,7 +19650,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19600,7 +19662,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19613,7 +19675,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -19635,7 +19697,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19647,7 +19709,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19660,7 +19722,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -19680,7 +19742,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19692,7 +19754,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19705,7 +19767,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -19731,7 +19793,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19743,7 +19805,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19756,7 +19818,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -19799,7 +19861,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19811,7 +19873,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19824,7 +19886,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -19860,7 +19922,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19872,7 +19934,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19885,7 +19947,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -19959,7 +20021,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19971,7 +20033,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19984,7 +20046,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -20063,7 +20125,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20075,7 +20137,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20088,7 +20150,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -20138,7 +20200,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20150,7 +20212,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20163,7 +20225,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -20200,7 +20262,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20212,7 +20274,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20225,7 +20287,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -20269,7 +20331,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20281,7 +20343,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20294,7 +20356,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -20335,7 +20397,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20347,7 +20409,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20360,7 +20422,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *OddNode) GetNode() string {
@@ -20399,7 +20461,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20411,7 +20473,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20424,7 +20486,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -20501,7 +20563,7 @@ type AlertCode struct {
 
 func (x *AlertCode) Reset() {
 	*x = AlertCode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20513,7 +20575,7 @@ func (x *AlertCode) String() string {
 func (*AlertCode) ProtoMessage() {}
 
 func (x *AlertCode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20526,7 +20588,7 @@ func (x *AlertCode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertCode.ProtoReflect.Descriptor instead.
 func (*AlertCode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *AlertCode) GetCode() string {
@@ -20554,7 +20616,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20566,7 +20628,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20579,7 +20641,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -20608,7 +20670,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20620,7 +20682,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20633,7 +20695,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -20669,7 +20731,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20681,7 +20743,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20694,7 +20756,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -20736,7 +20798,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20748,7 +20810,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20761,7 +20823,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -20851,7 +20913,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20863,7 +20925,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20876,7 +20938,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -21001,7 +21063,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21013,7 +21075,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21026,7 +21088,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -21080,7 +21142,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21092,7 +21154,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21105,7 +21167,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -21151,7 +21213,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21163,7 +21225,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21176,7 +21238,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 type Overview struct {
@@ -21199,7 +21261,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21211,7 +21273,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21224,7 +21286,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *Overview) GetCluster() string {
@@ -21314,7 +21376,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21326,7 +21388,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21339,7 +21401,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -21366,7 +21428,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21378,7 +21440,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21391,7 +21453,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -21488,7 +21550,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21500,7 +21562,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21513,7 +21575,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -21682,7 +21744,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21694,7 +21756,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21707,7 +21769,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -21749,7 +21811,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[266]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21761,7 +21823,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[266]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21774,7 +21836,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{266}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -21817,7 +21879,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[267]
+	mi := &file_choir_v1_choir_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21829,7 +21891,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[267]
+	mi := &file_choir_v1_choir_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21842,7 +21904,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{267}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *Concern) GetKind() string {
@@ -22046,7 +22108,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xf0\x06\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x91\a\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -22071,7 +22133,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06onward\x18\x8c\x01 \x01(\bR\x06onward\x12\x15\n" +
 	"\x05parts\x18\x8d\x01 \x03(\fR\x05parts\x12\x17\n" +
 	"\x06models\x18\x8e\x01 \x03(\fR\x06models\x12$\n" +
-	"\renclose_bytes\x18\x8f\x01 \x01(\rR\fencloseBytes\x1a;\n" +
+	"\renclose_bytes\x18\x8f\x01 \x01(\rR\fencloseBytes\x12\x1f\n" +
+	"\vhas_trainer\x18\x16 \x01(\bR\n" +
+	"hasTrainer\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
@@ -22133,7 +22197,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
 	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
-	"\x05lines\x18\x04 \x03(\tR\x05lines\"\x94\a\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xcb\a\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -22164,7 +22228,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"capEpsilon\x12\x1b\n" +
 	"\tcap_delta\x18\x1f \x01(\x01R\bcapDelta\x123\n" +
 	"\n" +
-	"mask_rules\x18\x8f\x02 \x01(\v2\x13.choir.v1.MaskRulesR\tmaskRules\"D\n" +
+	"mask_rules\x18\x8f\x02 \x01(\v2\x13.choir.v1.MaskRulesR\tmaskRules\x125\n" +
+	"\vneeded_code\x18\x17 \x01(\v2\x14.choir.v1.NeededCodeR\n" +
+	"neededCode\"&\n" +
+	"\n" +
+	"NeededCode\x12\x18\n" +
+	"\adigests\x18\x01 \x03(\tR\adigests\"D\n" +
 	"\tMaskRules\x12\x1f\n" +
 	"\valert_codes\x18\x01 \x01(\bR\n" +
 	"alertCodes\x12\x16\n" +
@@ -23920,7 +23989,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 276)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 277)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -23968,252 +24037,253 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Decline)(nil),                   // 43: choir.v1.Decline
 	(*TrainerFailure)(nil),            // 44: choir.v1.TrainerFailure
 	(*PollReply)(nil),                 // 45: choir.v1.PollReply
-	(*MaskRules)(nil),                 // 46: choir.v1.MaskRules
-	(*Enclosure)(nil),                 // 47: choir.v1.Enclosure
-	(*ProveHeadRequest)(nil),          // 48: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 49: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 50: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 51: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 52: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 53: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 54: choir.v1.Task
-	(*LabelStatuses)(nil),             // 55: choir.v1.LabelStatuses
-	(*ExchangeRequest)(nil),           // 56: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 57: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 58: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 59: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 60: choir.v1.JobSpec
-	(*Examples)(nil),                  // 61: choir.v1.Examples
-	(*LabelMatch)(nil),                // 62: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 63: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 64: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 65: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 66: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 67: choir.v1.Outcome
-	(*Receipt)(nil),                   // 68: choir.v1.Receipt
-	(*Refusal)(nil),                   // 69: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 70: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 71: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 72: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 73: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 74: choir.v1.Release
-	(*Canary)(nil),                    // 75: choir.v1.Canary
-	(*ServingSum)(nil),                // 76: choir.v1.ServingSum
-	(*Variant)(nil),                   // 77: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 78: choir.v1.EvaluationSum
-	(*BaselineMetrics)(nil),           // 79: choir.v1.BaselineMetrics
-	(*Scorecard)(nil),                 // 80: choir.v1.Scorecard
-	(*Standing)(nil),                  // 81: choir.v1.Standing
-	(*Backtest)(nil),                  // 82: choir.v1.Backtest
-	(*Figure)(nil),                    // 83: choir.v1.Figure
-	(*Measurement)(nil),               // 84: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 85: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 86: choir.v1.StepTime
-	(*Straggler)(nil),                 // 87: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 88: choir.v1.RoundTime
-	(*Usage)(nil),                     // 89: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 90: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 91: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 92: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 93: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 94: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 95: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 96: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 97: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 98: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 99: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 100: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 101: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 102: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 103: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 104: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 105: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 106: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 107: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 108: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 109: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 110: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 111: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 112: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 113: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 114: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 115: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 116: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 117: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 118: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 119: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 120: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 121: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 122: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 123: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 124: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 125: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 126: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 127: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 128: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 129: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 130: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 131: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 132: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 133: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 134: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 135: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 136: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 137: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 138: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 139: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 140: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 141: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 142: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 143: choir.v1.JobStatus
-	(*RunStatus)(nil),                 // 144: choir.v1.RunStatus
-	(*SlowNode)(nil),                  // 145: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 146: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 147: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 148: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 149: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 150: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 151: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 152: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 153: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 154: choir.v1.Policy
-	(*DecideRequest)(nil),             // 155: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 156: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 157: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 158: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 159: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 160: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 161: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 162: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 163: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 164: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 165: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 166: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 167: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 168: choir.v1.CommittedReply
-	(*Command)(nil),                   // 169: choir.v1.Command
-	(*Weights)(nil),                   // 170: choir.v1.Weights
-	(*FileWeights)(nil),               // 171: choir.v1.FileWeights
-	(*Act)(nil),                       // 172: choir.v1.Act
-	(*RestoreCluster)(nil),            // 173: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 174: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 175: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 176: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 177: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 178: choir.v1.Enrol
-	(*RenewDevice)(nil),               // 179: choir.v1.RenewDevice
-	(*ExpireDevices)(nil),             // 180: choir.v1.ExpireDevices
-	(*SubmitJob)(nil),                 // 181: choir.v1.SubmitJob
-	(*JobRoutine)(nil),                // 182: choir.v1.JobRoutine
-	(*Reads)(nil),                     // 183: choir.v1.Reads
-	(*Prices)(nil),                    // 184: choir.v1.Prices
-	(*OpenRound)(nil),                 // 185: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 186: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 187: choir.v1.FixGroups
-	(*Share)(nil),                     // 188: choir.v1.Share
-	(*GroupTerms)(nil),                // 189: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 190: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 191: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 192: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 193: choir.v1.Accepted
-	(*CutRound)(nil),                  // 194: choir.v1.CutRound
-	(*Charge)(nil),                    // 195: choir.v1.Charge
-	(*CloseRound)(nil),                // 196: choir.v1.CloseRound
-	(*Estimate)(nil),                  // 197: choir.v1.Estimate
-	(*Shadow)(nil),                    // 198: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 199: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 200: choir.v1.PublishRelease
-	(*GateDecision)(nil),              // 201: choir.v1.GateDecision
-	(*RecordIncident)(nil),            // 202: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 203: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 204: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 205: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 206: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 207: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 208: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 209: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 210: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 211: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 212: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 213: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 214: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 215: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 216: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 217: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 218: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 219: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 220: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 221: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 222: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 223: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 224: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 225: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 226: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 227: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 228: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 229: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 230: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 231: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 232: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 233: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 234: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 235: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 236: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 237: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 238: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 239: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 240: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 241: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 242: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 243: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 244: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 245: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 246: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 247: choir.v1.RunPlan
-	(*Review)(nil),                    // 248: choir.v1.Review
-	(*ModelReview)(nil),               // 249: choir.v1.ModelReview
-	(*Moments)(nil),                   // 250: choir.v1.Moments
-	(*ColumnReview)(nil),              // 251: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 252: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 253: choir.v1.OddNode
-	(*Condition)(nil),                 // 254: choir.v1.Condition
-	(*AlertCode)(nil),                 // 255: choir.v1.AlertCode
-	(*ShareableColumns)(nil),          // 256: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 257: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 258: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 259: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 260: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 261: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 262: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 263: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 264: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 265: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 266: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 267: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 268: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 269: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 270: choir.v1.Concern
-	nil,                               // 271: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 272: choir.v1.LabelStatuses.CancelledAliasesEntry
-	nil,                               // 273: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 274: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 275: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 276: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 277: choir.v1.OrderStatus.SkippedEntry
-	nil,                               // 278: choir.v1.SyncOrdersReply.RepeatedAsEntry
+	(*NeededCode)(nil),                // 46: choir.v1.NeededCode
+	(*MaskRules)(nil),                 // 47: choir.v1.MaskRules
+	(*Enclosure)(nil),                 // 48: choir.v1.Enclosure
+	(*ProveHeadRequest)(nil),          // 49: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 50: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 51: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 52: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 53: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 54: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 55: choir.v1.Task
+	(*LabelStatuses)(nil),             // 56: choir.v1.LabelStatuses
+	(*ExchangeRequest)(nil),           // 57: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 58: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 59: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 60: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 61: choir.v1.JobSpec
+	(*Examples)(nil),                  // 62: choir.v1.Examples
+	(*LabelMatch)(nil),                // 63: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 64: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 65: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 66: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 67: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 68: choir.v1.Outcome
+	(*Receipt)(nil),                   // 69: choir.v1.Receipt
+	(*Refusal)(nil),                   // 70: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 71: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 72: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 73: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 74: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 75: choir.v1.Release
+	(*Canary)(nil),                    // 76: choir.v1.Canary
+	(*ServingSum)(nil),                // 77: choir.v1.ServingSum
+	(*Variant)(nil),                   // 78: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 79: choir.v1.EvaluationSum
+	(*BaselineMetrics)(nil),           // 80: choir.v1.BaselineMetrics
+	(*Scorecard)(nil),                 // 81: choir.v1.Scorecard
+	(*Standing)(nil),                  // 82: choir.v1.Standing
+	(*Backtest)(nil),                  // 83: choir.v1.Backtest
+	(*Figure)(nil),                    // 84: choir.v1.Figure
+	(*Measurement)(nil),               // 85: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 86: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 87: choir.v1.StepTime
+	(*Straggler)(nil),                 // 88: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 89: choir.v1.RoundTime
+	(*Usage)(nil),                     // 90: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 91: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 92: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 93: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 94: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 95: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 96: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 97: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 98: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 99: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 100: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 101: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 102: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 103: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 104: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 105: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 106: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 107: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 108: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 109: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 110: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 111: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 112: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 113: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 114: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 115: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 116: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 117: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 118: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 119: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 120: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 121: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 122: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 123: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 124: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 125: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 126: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 127: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 128: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 129: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 130: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 131: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 132: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 133: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 134: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 135: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 136: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 137: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 138: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 139: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 140: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 141: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 142: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 143: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 144: choir.v1.JobStatus
+	(*RunStatus)(nil),                 // 145: choir.v1.RunStatus
+	(*SlowNode)(nil),                  // 146: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 147: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 148: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 149: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 150: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 151: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 152: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 153: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 154: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 155: choir.v1.Policy
+	(*DecideRequest)(nil),             // 156: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 157: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 158: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 159: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 160: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 161: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 162: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 163: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 164: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 165: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 166: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 167: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 168: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 169: choir.v1.CommittedReply
+	(*Command)(nil),                   // 170: choir.v1.Command
+	(*Weights)(nil),                   // 171: choir.v1.Weights
+	(*FileWeights)(nil),               // 172: choir.v1.FileWeights
+	(*Act)(nil),                       // 173: choir.v1.Act
+	(*RestoreCluster)(nil),            // 174: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 175: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 176: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 177: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 178: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 179: choir.v1.Enrol
+	(*RenewDevice)(nil),               // 180: choir.v1.RenewDevice
+	(*ExpireDevices)(nil),             // 181: choir.v1.ExpireDevices
+	(*SubmitJob)(nil),                 // 182: choir.v1.SubmitJob
+	(*JobRoutine)(nil),                // 183: choir.v1.JobRoutine
+	(*Reads)(nil),                     // 184: choir.v1.Reads
+	(*Prices)(nil),                    // 185: choir.v1.Prices
+	(*OpenRound)(nil),                 // 186: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 187: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 188: choir.v1.FixGroups
+	(*Share)(nil),                     // 189: choir.v1.Share
+	(*GroupTerms)(nil),                // 190: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 191: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 192: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 193: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 194: choir.v1.Accepted
+	(*CutRound)(nil),                  // 195: choir.v1.CutRound
+	(*Charge)(nil),                    // 196: choir.v1.Charge
+	(*CloseRound)(nil),                // 197: choir.v1.CloseRound
+	(*Estimate)(nil),                  // 198: choir.v1.Estimate
+	(*Shadow)(nil),                    // 199: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 200: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 201: choir.v1.PublishRelease
+	(*GateDecision)(nil),              // 202: choir.v1.GateDecision
+	(*RecordIncident)(nil),            // 203: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 204: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 205: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 206: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 207: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 208: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 209: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 210: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 211: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 212: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 213: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 214: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 215: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 216: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 217: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 218: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 219: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 220: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 221: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 222: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 223: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 224: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 225: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 226: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 227: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 228: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 229: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 230: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 231: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 232: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 233: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 234: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 235: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 236: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 237: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 238: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 239: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 240: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 241: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 242: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 243: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 244: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 245: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 246: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 247: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 248: choir.v1.RunPlan
+	(*Review)(nil),                    // 249: choir.v1.Review
+	(*ModelReview)(nil),               // 250: choir.v1.ModelReview
+	(*Moments)(nil),                   // 251: choir.v1.Moments
+	(*ColumnReview)(nil),              // 252: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 253: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 254: choir.v1.OddNode
+	(*Condition)(nil),                 // 255: choir.v1.Condition
+	(*AlertCode)(nil),                 // 256: choir.v1.AlertCode
+	(*ShareableColumns)(nil),          // 257: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 258: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 259: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 260: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 261: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 262: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 263: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 264: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 265: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 266: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 267: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 268: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 269: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 270: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 271: choir.v1.Concern
+	nil,                               // 272: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 273: choir.v1.LabelStatuses.CancelledAliasesEntry
+	nil,                               // 274: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 275: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 276: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 277: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 278: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 279: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	60,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	60,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	61,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	61,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
 	13,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
 	13,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
 	12,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
 	14,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	14,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	175, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	176, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	271, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	272, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -24221,420 +24291,421 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	254, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	255, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	252, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	253, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
 	41,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
 	35,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
 	41,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
-	54,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	52,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	53,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	51,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	53,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	238, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	256, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
-	47,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
-	46,  // 37: choir.v1.PollReply.mask_rules:type_name -> choir.v1.MaskRules
-	50,  // 38: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	35,  // 39: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	35,  // 40: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 41: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	60,  // 42: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	34,  // 43: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	33,  // 44: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	35,  // 45: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	246, // 46: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	246, // 47: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	55,  // 48: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
-	272, // 49: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
-	35,  // 50: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 51: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 52: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	56,  // 53: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	62,  // 54: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	61,  // 55: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	53,  // 56: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	64,  // 57: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	35,  // 58: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	67,  // 59: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	35,  // 60: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	68,  // 61: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	69,  // 62: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	33,  // 63: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	33,  // 64: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	48,  // 65: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	49,  // 66: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	77,  // 67: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	33,  // 68: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	75,  // 69: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	102, // 70: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	246, // 71: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	246, // 72: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	81,  // 73: choir.v1.Release.standing:type_name -> choir.v1.Standing
-	76,  // 74: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	76,  // 75: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	78,  // 76: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	83,  // 77: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	83,  // 78: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	79,  // 79: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	80,  // 80: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
-	83,  // 81: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	83,  // 82: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	41,  // 83: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	82,  // 84: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	78,  // 85: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	80,  // 86: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
-	85,  // 87: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	86,  // 88: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	87,  // 89: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 90: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	86,  // 91: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	87,  // 92: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	273, // 93: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	94,  // 94: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	274, // 95: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	99,  // 96: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	275, // 97: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	103, // 98: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	38,  // 99: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	101, // 100: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	100, // 101: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	41,  // 102: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	101, // 103: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	41,  // 104: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	110, // 105: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	117, // 106: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	218, // 107: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	118, // 108: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	218, // 109: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	218, // 110: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	143, // 111: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	138, // 112: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	71,  // 113: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	74,  // 114: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	60,  // 115: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	60,  // 116: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	82,  // 117: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	182, // 118: choir.v1.SubmitJobRequest.routine:type_name -> choir.v1.JobRoutine
-	140, // 119: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	141, // 120: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	141, // 121: choir.v1.JobUpdate.immediate:type_name -> choir.v1.JobChange
-	146, // 122: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	164, // 123: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	77,  // 124: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	145, // 125: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	247, // 126: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	248, // 127: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	253, // 128: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	60,  // 129: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	60,  // 130: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	140, // 131: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	44,  // 132: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	89,  // 133: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	89,  // 134: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	81,  // 135: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	41,  // 136: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	144, // 137: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
-	89,  // 138: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
-	41,  // 139: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
-	81,  // 140: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
-	78,  // 141: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	37,  // 142: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 143: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	78,  // 144: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	147, // 145: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	88,  // 146: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 147: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	148, // 148: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	188, // 149: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	151, // 150: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	99,  // 151: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	35,  // 152: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	53,  // 153: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	35,  // 154: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 155: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	164, // 156: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	164, // 157: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	163, // 158: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	162, // 159: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	160, // 160: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	258, // 161: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	44,  // 162: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	85,  // 163: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	41,  // 164: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	40,  // 165: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	37,  // 166: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	38,  // 167: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	41,  // 168: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	41,  // 169: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	33,  // 170: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	174, // 171: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	176, // 172: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	177, // 173: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	178, // 174: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	181, // 175: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	185, // 176: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	192, // 177: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	194, // 178: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	195, // 179: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	196, // 180: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	199, // 181: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	200, // 182: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	202, // 183: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	216, // 184: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	203, // 185: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	204, // 186: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	208, // 187: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	209, // 188: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	210, // 189: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	211, // 190: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	213, // 191: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	217, // 192: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	219, // 193: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	221, // 194: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	228, // 195: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	222, // 196: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	223, // 197: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	173, // 198: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	224, // 199: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	225, // 200: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	226, // 201: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	227, // 202: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	22,  // 203: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	212, // 204: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	187, // 205: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	191, // 206: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	229, // 207: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	230, // 208: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	205, // 209: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	17,  // 210: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	179, // 211: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	180, // 212: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	220, // 213: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	186, // 214: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	170, // 215: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	172, // 216: choir.v1.Command.act:type_name -> choir.v1.Act
-	170, // 217: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	84,  // 218: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	171, // 219: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	175, // 220: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	34,  // 221: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	276, // 222: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	60,  // 223: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	184, // 224: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	245, // 225: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	183, // 226: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	82,  // 227: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	182, // 228: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
-	35,  // 229: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 230: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	187, // 231: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	35,  // 232: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	35,  // 233: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	189, // 234: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	188, // 235: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	35,  // 236: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	35,  // 237: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	193, // 238: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	35,  // 239: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	35,  // 240: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	35,  // 241: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	78,  // 242: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	198, // 243: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	190, // 244: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	248, // 245: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	197, // 246: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
-	79,  // 247: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
-	249, // 248: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
-	35,  // 249: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 250: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 251: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	77,  // 252: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	78,  // 253: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	201, // 254: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
-	41,  // 255: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
-	35,  // 256: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	245, // 257: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	247, // 258: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	214, // 259: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	182, // 260: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	82,  // 261: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
-	215, // 262: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 263: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	218, // 264: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	218, // 265: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	236, // 266: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	235, // 267: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	237, // 268: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	277, // 269: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 270: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	241, // 271: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	238, // 272: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	278, // 273: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	246, // 274: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	246, // 275: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	249, // 276: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	251, // 277: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	250, // 278: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	250, // 279: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	252, // 280: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	259, // 281: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	260, // 282: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	257, // 283: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	255, // 284: choir.v1.Condition.codes:type_name -> choir.v1.AlertCode
-	262, // 285: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	261, // 286: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	267, // 287: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	270, // 288: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	265, // 289: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	266, // 290: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	83,  // 291: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	83,  // 292: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	268, // 293: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	269, // 294: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	81,  // 295: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	83,  // 296: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	80,  // 297: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	83,  // 298: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 299: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 300: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 301: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 302: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 303: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	63,  // 304: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	66,  // 305: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	70,  // 306: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	73,  // 307: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	56,  // 308: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	90,  // 309: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	92,  // 310: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	95,  // 311: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	97,  // 312: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	104, // 313: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	106, // 314: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	108, // 315: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	111, // 316: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	115, // 317: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	119, // 318: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	121, // 319: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	123, // 320: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	113, // 321: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	125, // 322: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	127, // 323: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	136, // 324: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	138, // 325: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	142, // 326: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	142, // 327: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	73,  // 328: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	70,  // 329: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	149, // 330: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	152, // 331: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	129, // 332: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	131, // 333: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	242, // 334: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	135, // 335: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	134, // 336: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	133, // 337: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	71,  // 338: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	153, // 339: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	155, // 340: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	231, // 341: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	233, // 342: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	239, // 343: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 344: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 345: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 346: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 347: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	206, // 348: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 349: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	243, // 350: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 351: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 352: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 353: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	48,  // 354: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	157, // 355: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	71,  // 356: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	70,  // 357: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	159, // 358: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	165, // 359: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	167, // 360: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	58,  // 361: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	263, // 362: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 363: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 364: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 365: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 366: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 367: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	65,  // 368: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	67,  // 369: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	71,  // 370: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	74,  // 371: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	57,  // 372: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	91,  // 373: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	93,  // 374: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	96,  // 375: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	98,  // 376: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	105, // 377: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	107, // 378: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	109, // 379: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	112, // 380: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	116, // 381: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	120, // 382: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	122, // 383: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	124, // 384: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	114, // 385: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	126, // 386: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	128, // 387: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	137, // 388: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	139, // 389: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	143, // 390: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	143, // 391: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	74,  // 392: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	71,  // 393: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	150, // 394: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	71,  // 395: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	130, // 396: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	132, // 397: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	71,  // 398: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	74,  // 399: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	74,  // 400: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	139, // 401: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 402: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	154, // 403: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	156, // 404: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	232, // 405: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	234, // 406: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	240, // 407: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 408: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 409: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 410: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 411: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	207, // 412: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 413: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	244, // 414: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 415: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 416: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 417: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	49,  // 418: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	158, // 419: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	72,  // 420: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	71,  // 421: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	161, // 422: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	166, // 423: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	168, // 424: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	59,  // 425: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	264, // 426: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	363, // [363:427] is the sub-list for method output_type
-	299, // [299:363] is the sub-list for method input_type
-	299, // [299:299] is the sub-list for extension type_name
-	299, // [299:299] is the sub-list for extension extendee
-	0,   // [0:299] is the sub-list for field type_name
+	55,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	53,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	54,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	52,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	54,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	239, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	257, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	48,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	47,  // 37: choir.v1.PollReply.mask_rules:type_name -> choir.v1.MaskRules
+	46,  // 38: choir.v1.PollReply.needed_code:type_name -> choir.v1.NeededCode
+	51,  // 39: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	35,  // 40: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	35,  // 41: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 42: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	61,  // 43: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	34,  // 44: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	33,  // 45: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	35,  // 46: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	247, // 47: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	247, // 48: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	56,  // 49: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
+	273, // 50: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
+	35,  // 51: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 52: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 53: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	57,  // 54: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	63,  // 55: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	62,  // 56: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	54,  // 57: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	65,  // 58: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	35,  // 59: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	68,  // 60: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	35,  // 61: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	69,  // 62: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	70,  // 63: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	33,  // 64: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	33,  // 65: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	49,  // 66: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	50,  // 67: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	78,  // 68: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	33,  // 69: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	76,  // 70: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	103, // 71: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	247, // 72: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	247, // 73: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	82,  // 74: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	77,  // 75: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	77,  // 76: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	79,  // 77: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	84,  // 78: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	84,  // 79: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	80,  // 80: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	81,  // 81: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
+	84,  // 82: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	84,  // 83: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	41,  // 84: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	83,  // 85: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	79,  // 86: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	81,  // 87: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
+	86,  // 88: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	87,  // 89: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	88,  // 90: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 91: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	87,  // 92: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	88,  // 93: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	274, // 94: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	95,  // 95: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	275, // 96: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	100, // 97: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	276, // 98: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	104, // 99: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	38,  // 100: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	102, // 101: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	101, // 102: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	41,  // 103: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	102, // 104: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	41,  // 105: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	111, // 106: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	118, // 107: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	219, // 108: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	119, // 109: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	219, // 110: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	219, // 111: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	144, // 112: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	139, // 113: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	72,  // 114: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	75,  // 115: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	61,  // 116: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	61,  // 117: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	83,  // 118: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	183, // 119: choir.v1.SubmitJobRequest.routine:type_name -> choir.v1.JobRoutine
+	141, // 120: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	142, // 121: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	142, // 122: choir.v1.JobUpdate.immediate:type_name -> choir.v1.JobChange
+	147, // 123: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	165, // 124: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	78,  // 125: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	146, // 126: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	248, // 127: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	249, // 128: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	254, // 129: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	61,  // 130: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	61,  // 131: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	141, // 132: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	44,  // 133: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	90,  // 134: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	90,  // 135: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	82,  // 136: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	41,  // 137: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	145, // 138: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
+	90,  // 139: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
+	41,  // 140: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
+	82,  // 141: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
+	79,  // 142: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	37,  // 143: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 144: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	79,  // 145: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	148, // 146: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	89,  // 147: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 148: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	149, // 149: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	189, // 150: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	152, // 151: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	100, // 152: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	35,  // 153: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	54,  // 154: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	35,  // 155: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 156: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	165, // 157: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	165, // 158: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	164, // 159: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	163, // 160: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	161, // 161: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	259, // 162: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	44,  // 163: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	86,  // 164: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	41,  // 165: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	40,  // 166: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	37,  // 167: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	38,  // 168: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	41,  // 169: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	41,  // 170: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	33,  // 171: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	175, // 172: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	177, // 173: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	178, // 174: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	179, // 175: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	182, // 176: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	186, // 177: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	193, // 178: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	195, // 179: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	196, // 180: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	197, // 181: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	200, // 182: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	201, // 183: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	203, // 184: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	217, // 185: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	204, // 186: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	205, // 187: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	209, // 188: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	210, // 189: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	211, // 190: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	212, // 191: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	214, // 192: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	218, // 193: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	220, // 194: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	222, // 195: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	229, // 196: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	223, // 197: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	224, // 198: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	174, // 199: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	225, // 200: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	226, // 201: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	227, // 202: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	228, // 203: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	22,  // 204: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	213, // 205: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	188, // 206: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	192, // 207: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	230, // 208: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	231, // 209: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	206, // 210: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 211: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	180, // 212: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	181, // 213: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	221, // 214: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	187, // 215: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	171, // 216: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	173, // 217: choir.v1.Command.act:type_name -> choir.v1.Act
+	171, // 218: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	85,  // 219: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	172, // 220: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	176, // 221: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	34,  // 222: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	277, // 223: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	61,  // 224: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	185, // 225: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	246, // 226: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	184, // 227: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	83,  // 228: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	183, // 229: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
+	35,  // 230: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 231: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	188, // 232: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	35,  // 233: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	35,  // 234: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	190, // 235: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	189, // 236: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	35,  // 237: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	35,  // 238: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	194, // 239: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	35,  // 240: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	35,  // 241: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	35,  // 242: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	79,  // 243: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	199, // 244: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	191, // 245: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	249, // 246: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	198, // 247: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
+	80,  // 248: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
+	250, // 249: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
+	35,  // 250: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 251: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 252: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	78,  // 253: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	79,  // 254: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	202, // 255: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
+	41,  // 256: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
+	35,  // 257: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	246, // 258: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	248, // 259: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	215, // 260: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	183, // 261: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	83,  // 262: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
+	216, // 263: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 264: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	219, // 265: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	219, // 266: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	237, // 267: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	236, // 268: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	238, // 269: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	278, // 270: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 271: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	242, // 272: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	239, // 273: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	279, // 274: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	247, // 275: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	247, // 276: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	250, // 277: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	252, // 278: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	251, // 279: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	251, // 280: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	253, // 281: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	260, // 282: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	261, // 283: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	258, // 284: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	256, // 285: choir.v1.Condition.codes:type_name -> choir.v1.AlertCode
+	263, // 286: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	262, // 287: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	268, // 288: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	271, // 289: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	266, // 290: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	267, // 291: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	84,  // 292: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	84,  // 293: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	269, // 294: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	270, // 295: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	82,  // 296: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	84,  // 297: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	81,  // 298: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	84,  // 299: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 300: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 301: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 302: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 303: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 304: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	64,  // 305: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	67,  // 306: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	71,  // 307: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	74,  // 308: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	57,  // 309: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	91,  // 310: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	93,  // 311: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	96,  // 312: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	98,  // 313: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	105, // 314: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	107, // 315: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	109, // 316: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	112, // 317: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	116, // 318: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	120, // 319: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	122, // 320: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	124, // 321: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	114, // 322: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	126, // 323: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	128, // 324: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	137, // 325: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	139, // 326: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	143, // 327: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	143, // 328: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	74,  // 329: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	71,  // 330: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	150, // 331: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	153, // 332: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	130, // 333: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	132, // 334: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	243, // 335: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	136, // 336: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	135, // 337: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	134, // 338: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	72,  // 339: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	154, // 340: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	156, // 341: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	232, // 342: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	234, // 343: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	240, // 344: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 345: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 346: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 347: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 348: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	207, // 349: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 350: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	244, // 351: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 352: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 353: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 354: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	49,  // 355: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	158, // 356: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	72,  // 357: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	71,  // 358: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	160, // 359: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	166, // 360: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	168, // 361: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	59,  // 362: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	264, // 363: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 364: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 365: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 366: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 367: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 368: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	66,  // 369: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	68,  // 370: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	72,  // 371: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	75,  // 372: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	58,  // 373: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	92,  // 374: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	94,  // 375: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	97,  // 376: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	99,  // 377: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	106, // 378: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	108, // 379: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	110, // 380: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	113, // 381: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	117, // 382: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	121, // 383: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	123, // 384: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	125, // 385: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	115, // 386: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	127, // 387: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	129, // 388: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	138, // 389: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	140, // 390: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	144, // 391: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	144, // 392: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	75,  // 393: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	72,  // 394: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	151, // 395: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	72,  // 396: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	131, // 397: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	133, // 398: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	72,  // 399: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	75,  // 400: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	75,  // 401: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	140, // 402: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 403: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	155, // 404: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	157, // 405: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	233, // 406: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	235, // 407: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	241, // 408: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 409: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 410: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 411: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 412: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	208, // 413: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 414: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	245, // 415: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 416: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 417: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 418: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	50,  // 419: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	159, // 420: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	73,  // 421: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	72,  // 422: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	162, // 423: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	167, // 424: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	169, // 425: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	60,  // 426: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	265, // 427: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	364, // [364:428] is the sub-list for method output_type
+	300, // [300:364] is the sub-list for method input_type
+	300, // [300:300] is the sub-list for extension type_name
+	300, // [300:300] is the sub-list for extension extendee
+	0,   // [0:300] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -24642,28 +24713,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[60].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[61].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[62].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[63].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[64].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[65].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[130].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[131].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[166].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[167].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -24716,7 +24787,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   276,
+			NumMessages:   277,
 			NumExtensions: 0,
 			NumServices:   22,
 		},

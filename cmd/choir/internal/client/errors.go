@@ -61,8 +61,8 @@ func unavailableHint(err, text error) error {
 	case closedDuringHandshake(text):
 		return usererr.WithHint(fmt.Errorf("the connection was closed during the TLS handshake: %w",
 			text),
-			"check that the coordinators are running; a load balancer must connect to them without "+
-				"the PROXY protocol")
+			"check that the coordinators are running; a load balancer must connect to them "+
+				"without the PROXY protocol")
 	}
 	return usererr.WithHint(fmt.Errorf("no coordinator responds: %w", text),
 		"check that a majority of the coordinators is running and that the addresses in context.yaml "+

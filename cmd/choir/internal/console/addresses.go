@@ -38,8 +38,12 @@ func (p *Proxy) learn(addresses []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, address := range addresses {
-		if !slices.Contains(p.addresses, address) {
-			p.addresses = append(p.addresses, address)
+		if slices.Contains(p.addresses, address) {
+			continue
+		}
+		p.addresses = append(p.addresses, address)
+		if p.Learned != nil {
+			p.Learned(address)
 		}
 	}
 }

@@ -38,6 +38,9 @@ const (
 // which the browser exchanges for a session cookie that other sites and scripts cannot use. The
 // proxy rejects requests that lack the cookie or have a different host name.
 type Proxy struct {
+	// Learned, if set before Serve, is called with each address that the proxy adds to its list.
+	Learned func(address string)
+
 	federation *client.Federation
 	transport  *http.Transport
 	host       string // 127.0.0.1:port

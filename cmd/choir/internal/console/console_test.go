@@ -44,7 +44,8 @@ func TestLastAnswerIsAskedFirst(t *testing.T) {
 
 // If no known coordinator responds, the console tries those that were added to the context since.
 func TestNewCoordinatorsAreTried(t *testing.T) {
-	coordinator := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	silent := func(http.ResponseWriter, *http.Request) {}
+	coordinator := httptest.NewTLSServer(http.HandlerFunc(silent))
 	defer coordinator.Close()
 	root, err := seal.NewRoot("shop", time.Now(), rand.Reader)
 	if err != nil {

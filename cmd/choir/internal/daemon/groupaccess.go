@@ -2,10 +2,18 @@ package daemon
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/platform/groupaccess"
 )
+
+// MakePrivate revokes the group's access to a daemon's directory, given the directory of its keys.
+// Call it before reading any secret there.
+func MakePrivate(t *cli.Terminal, keys string) error {
+	marker := filepath.Join(filepath.Base(keys), "data.key")
+	return RevokeGroupAccess(t, filepath.Dir(keys), marker, ".")
+}
 
 // RevokeGroupAccess calls groupaccess.Revoke, and warns if secrets were open to their group.
 func RevokeGroupAccess(t *cli.Terminal, dir, marker string, names ...string) error {

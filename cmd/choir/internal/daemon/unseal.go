@@ -137,9 +137,7 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	if k.box != nil && k.dir == dir {
 		return k.box, nil
 	}
-	// The daemon's directory is the parent of dir, and holds further secrets.
-	marker := filepath.Join(filepath.Base(dir), "data.key")
-	if err := RevokeGroupAccess(k.t, filepath.Dir(dir), marker, "."); err != nil {
+	if err := MakePrivate(k.t, dir); err != nil {
 		return nil, err
 	}
 	sealedBy, err := seal.UnsealedBy(dir)

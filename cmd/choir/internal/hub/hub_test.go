@@ -368,7 +368,8 @@ func TestFromEnvironment(t *testing.T) {
 func TestTransformersOfflineIsObeyed(t *testing.T) {
 	for hubOffline, want := range map[string]bool{"": true, "0": false} {
 		env := map[string]string{"TRANSFORMERS_OFFLINE": "1", "HF_HUB_OFFLINE": hubOffline}
-		if c := hub.FromEnvironment(func(key string) string { return env[key] }); c.Offline != want {
+		c := hub.FromEnvironment(func(key string) string { return env[key] })
+		if c.Offline != want {
 			t.Errorf("with %v, Offline is %v", env, c.Offline)
 		}
 	}

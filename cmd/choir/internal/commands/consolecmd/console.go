@@ -47,6 +47,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	p := console.New(f)
 	defer p.Close()
+	p.Learned = func(address string) { fmt.Fprintf(t.Err, "found a coordinator at %q\n", address) }
 	if err := p.Check(ctx); err != nil {
 		return err
 	}

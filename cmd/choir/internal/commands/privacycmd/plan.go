@@ -135,7 +135,7 @@ func (c *planCommand) experimentOfJob(
 		return x, nil
 	}
 	for _, x.Data.Name = range []string{"shoppers", "shop"} {
-		d, err := cfg.Loader.Load(x.Data, cfg.Seed)
+		d, err := cfg.Loader.Load(x.DataToLoad(), cfg.Seed)
 		if err != nil || bytes.Equal(d.Schema.Encode(), file.Spec.Schema) {
 			return x, err
 		}

@@ -224,7 +224,7 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 	if err := awaitNode(ctx, m.config, m.progress.w, func() error { return nil }); err != nil {
 		return fmt.Errorf("node %s: %w", m.Name, err)
 	}
-	return nil
+	return daemon.MakePrivate(m.t, filepath.Join(m.config.Dir, "keys"))
 }
 
 // joinError adds a hint to an enrolment error. The hints refer to invitations instead of tokens.

@@ -91,7 +91,7 @@ func settingsToMove(f localnode.File) (s moveSettings, staying []string, err err
 		}
 	}
 	switch address, path := f.HTTP, f.Path(); {
-	case path == "" || yamlfile.Position(path, "http") == path || isAutomatic(path, address):
+	case path == "" || !hasHTTP(path) || isAutomatic(path, address):
 	case address == "" || isLoopback(address):
 		s.HTTP = &address
 	default:
@@ -114,6 +114,9 @@ func settingsToMove(f localnode.File) (s moveSettings, staying []string, err err
 	s.Config, err = yamlfile.Encode(f)
 	return s, staying, errors.Join(err, peersErr, repliesErr)
 }
+
+// hasHTTP reports whether a configuration file has the key http.
+func hasHTTP(path string) bool { return yamlfile.Position(path, "http") != path }
 
 // unpin removes the old node from the pins. A node ignores its own line, but its successor would
 // count the old key as one more trusted peer.
@@ -156,7 +159,11 @@ func (s moveSettings) apply(to localnode.File) (kept []string, _ error) {
 			return nil, err
 		}
 	}
-	if s.HTTP != nil && isAutomatic(path, to.HTTP) {
+	switch {
+	case s.HTTP == nil:
+	case !hasHTTP(path):
+		added = fmt.Appendf(added, "http: %q\n", *s.HTTP)
+	case isAutomatic(path, to.HTTP):
 		text = bytes.Replace(text, []byte(automaticValue(to.HTTP)), []byte(strconv.Quote(*s.HTTP)), 1)
 	}
 	return kept, seal.WriteParts(path, text, []byte(heading), added)

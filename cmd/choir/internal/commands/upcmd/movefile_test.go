@@ -64,6 +64,28 @@ func TestMoveKeepsAWrittenAddress(t *testing.T) {
 	}
 }
 
+func TestMoveAddsItsAddressToAPreparedConfiguration(t *testing.T) {
+	old := "127.0.0.1:27555"
+	own := "127.0.0.1:27556"
+	for lines, want := range map[string]string{"": old, "http: " + own: own} {
+		path := filepath.Join(t.TempDir(), "node.yaml")
+		if err := os.WriteFile(path, []byte("name: b\ndir: node\n"+lines), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		prepared, err := localnode.ReadConfig(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		settings := moveSettings{HTTP: &old, Config: []byte("poll: 5s\n")}
+		if _, err := settings.apply(prepared); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := localnode.ReadConfig(path); err != nil || got.HTTP != want {
+			t.Errorf("%q becomes %q, %v; want %q", lines, got.HTTP, err, want)
+		}
+	}
+}
+
 func TestMoveFindsTheRowFilterFromTheConfigurationAlone(t *testing.T) {
 	got, _ := moveConfig(t, "")
 	if got.Rows == nil || !slices.Equal(got.Rows.Values, []string{"01"}) {
