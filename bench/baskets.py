@@ -98,7 +98,8 @@ def serve(args: argparse.Namespace, shops: list[pd.DataFrame], asked: pd.Index) 
                 if not (up.stdout and up.stdout.readline()):
                     raise SystemExit(log.read_text())
                 for i in range(len(shops) if args.catalogue else 0):
-                    print(choir("data", "catalogue", args.catalogue, "--node", f"s{i}").splitlines()[-1])
+                    said = choir("data", "catalogue", args.catalogue, "--node", f"s{i}")
+                    print(said.splitlines()[-1])
                 return [pd.concat(predict(i, *flags) for i in range(len(shops))) for flags in ([], ["--only-new"])]
             finally:
                 up.terminate()
@@ -115,7 +116,8 @@ def arguments() -> argparse.Namespace:
     p.add_argument("--every", type=int, default=1, help="use only every n-th customer")
     p.add_argument("--nodes", type=int, default=3)
     p.add_argument("--alone", action="store_true", help="also train each node by itself")
-    p.add_argument("--catalogue", type=os.path.abspath, help="a file of products for every node to import")
+    p.add_argument("--catalogue", type=os.path.abspath,
+                   help="a file of products for every node to import")
     p.add_argument("--job", default="", help="a line to add to the job file")
     return p.parse_args()
 

@@ -9,7 +9,6 @@ peak anonymous memory exceeds its setting, or a median grows more than threefold
 """
 
 import argparse
-import csv
 import http.client
 import itertools
 import json
@@ -17,12 +16,12 @@ import random
 import statistics
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from encoder_memory import Federation, free_address
-from event_memory import COLUMNS, report, run, schema
+from encoder_memory import Federation, save
+from event_memory import COLUMNS, report, run, start
 
 SMALL, REQUESTS, MAX_RATIO = 5000, 300, 3
 CATEGORIES, LISTED = 100, 50_000  # the job lists the most popular items
@@ -62,11 +61,6 @@ def events(sold: int) -> Iterator[list[str]]:
             item = abs(item + rng.randint(-20, 20)) % sold
 
 
-def save(path: Path, rows: Iterable[list[str]]) -> None:
-    with path.open("w", newline="") as f:
-        csv.writer(f).writerows(rows)
-
-
 class Client:
     def __init__(self, address: str, token: Path) -> None:
         self.connection = http.client.HTTPConnection(address)
@@ -74,12 +68,13 @@ class Client:
 
     def post(self, path: str, body: object) -> tuple[Any, float]:
         """Returns the reply, and the milliseconds that it took."""
-        text, start = json.dumps(body).encode(), time.perf_counter()
+        text = json.dumps(body).encode()
+        began = time.perf_counter()
         self.connection.request("POST", f"/v2/{path}", text, self.headers)
         reply = json.load(self.connection.getresponse())
         if "error" in reply:
             sys.exit(reply["error"])
-        return reply, 1000 * (time.perf_counter() - start)
+        return reply, 1000 * (time.perf_counter() - began)
 
 
 def serve(client: Client, rows: Iterator[list[str]]) -> Medians:
@@ -102,37 +97,24 @@ def serve(client: Client, rows: Iterator[list[str]]) -> Medians:
 
 
 def timed(f: Federation, step: str, *command: str) -> int:
-    start = time.monotonic()
+    began = time.monotonic()
     f.run(*command)
-    return report(f, f"{step} in {time.monotonic() - start:.1f} s")
+    return report(f, f"{step} in {time.monotonic() - began:.1f} s")
 
 
 def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     """Yields the node's peaks, and leaves the median requests in args.medians."""
     print(f"{args.items} items, {args.sold} with events, {args.events} events", flush=True)
-    rows, n1 = events(args.sold), ("--config", "n1.yaml")
-    addresses = [f"127.0.0.1:{args.port + i}" if args.port else free_address() for i in range(3)]
-    f.write("schema.yaml", schema([sku(item) for item in range(min(args.sold, LISTED))]))
-    f.write("job.yaml", {"name": "shop", "schema": "schema.yaml", "minimum_cohort": 2, "privacy": {"updates": "plain"}})
-    f.write("c1.yaml", {"name": "c1", "cluster": "chain", "address": addresses[0], "dir": "c1"})
-    f.start("coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key")
-    f.run("cluster", "status", "-o", "json", until='"protocol":[7-9]')
-    f.run("token", "create", "--count", "2", "--out", "n.token")
-    for i, count in (1, args.events), (2, args.events // 50):
-        config = ("--config", f"n{i}.yaml")
-        f.write(config[1], {"name": f"n{i}", "dir": f"n{i}", "http": addresses[i], "memory": args.memory})
-        save(f.work / f"log{i}.csv", itertools.chain([COLUMNS], itertools.islice(rows, count)))
-        f.start("node", "--join-file", f"n-{i}.token", *config)
-        f.run("node", "status", *config, until="chain is running")
-        f.run("data", "schema", "schema.yaml", *config)
+    rows = events(args.sold)
+    n1 = ("--config", "n1.yaml")
+    address = start(f, args, [sku(item) for item in range(min(args.sold, LISTED))], rows)
     save(f.work / "products.csv", products(args.items))
     yield timed(f, "import the catalogue", "data", "catalogue", "products.csv", *n1)
     yield timed(f, "import the events", "data", "import", "log1.csv", *n1)
-    f.run("data", "import", "log2.csv", "--config", "n2.yaml")
     f.run("job", "submit", "job.yaml")
     yield timed(f, "train and evaluate", "job", "watch", "shop")
     yield timed(f, "load the release", "predict", "shop", "session=s1", "--wait", "10m", *n1)
-    args.medians.update(serve(Client(addresses[1], f.work / "n1/http.token"), rows))
+    args.medians.update(serve(Client(address, f.work / "n1/http.token"), rows))
     yield report(f, "serve")
     yield timed(f, "import the catalogue again", "data", "catalogue", "products.csv", "--replace", *n1)
     f.run("job", "continue", "shop", "--rounds", "2")

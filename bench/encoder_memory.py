@@ -19,6 +19,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 CASES = [
@@ -100,7 +101,7 @@ def read(path: Path) -> list[list[str]]:
     return rows
 
 
-def save(path: Path, rows: list[list[str]]) -> None:
+def save(path: Path, rows: Iterable[list[str]]) -> None:
     with open(path, "w", newline="") as f:
         csv.writer(f).writerows(rows)
 

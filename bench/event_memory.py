@@ -75,24 +75,35 @@ def serve(address: str, token: str, rows: Iterator[list[str]]) -> None:
                 sys.exit(reply["error"])
 
 
-def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
-    items = [f"SKU{i:05}" for i in range(args.items)]
-    rows, n1 = events(items), ("--config", "n1.yaml")
+def start(f: Federation, args: argparse.Namespace, listed: list[str], rows: Iterator[list[str]]) -> str:
+    """Starts a coordinator and two nodes, and returns the first node's HTTP address.
+
+    It writes job.yaml, and the first node's events to log1.csv. The second node imports a fiftieth as many.
+    """
     addresses = [f"127.0.0.1:{args.port + i}" if args.port else free_address() for i in range(3)]
-    f.write("schema.yaml", schema(items))
+    f.write("schema.yaml", schema(listed))
     f.write("job.yaml", {"name": "shop", "schema": "schema.yaml", "minimum_cohort": 2, "privacy": {"updates": "plain"}})
     f.write("c1.yaml", {"name": "c1", "cluster": "chain", "address": addresses[0], "dir": "c1"})
     f.start("coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key")
-    f.run("cluster", "status", "-o", "json", until='"protocol":[6-9]')
+    f.run("cluster", "status", "-o", "json", until='"protocol":[7-9]')
     f.run("token", "create", "--count", "2", "--out", "n.token")
     for i, count in (1, args.events), (2, args.events // 50):
         config = ("--config", f"n{i}.yaml")
         f.write(config[1], {"name": f"n{i}", "dir": f"n{i}", "http": addresses[i], "memory": args.memory})
-        save(f.work / "log.csv", [COLUMNS, *itertools.islice(rows, count)])
+        save(f.work / f"log{i}.csv", itertools.chain([COLUMNS], itertools.islice(rows, count)))
         f.start("node", "--join-file", f"n-{i}.token", *config)
         f.run("node", "status", *config, until="chain is running")
         f.run("data", "schema", "schema.yaml", *config)
-        f.run("data", "import", "log.csv", *config)
+    f.run("data", "import", "log2.csv", "--config", "n2.yaml")
+    return addresses[1]
+
+
+def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
+    items = [f"SKU{i:05}" for i in range(args.items)]
+    rows = events(items)
+    n1 = ("--config", "n1.yaml")
+    address = start(f, args, items, rows)
+    f.run("data", "import", "log1.csv", *n1)
     yield report(f, "import")
     f.run("job", "submit", "job.yaml")
     f.run("job", "watch", "shop")
@@ -100,14 +111,14 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     f.run("predict", "shop", "session=s1", "--wait", "10m", *n1)
     yield report(f, "load the release")
     token = (f.work / "n1/http.token").read_text().strip()
-    serve(addresses[1], token, rows)
+    serve(address, token, rows)
     save(f.work / "log.csv", [COLUMNS, *itertools.islice(rows, args.events // 100)])
     f.run("data", "import", "log.csv", *n1)
     yield report(f, "serve, and import 1 %")
     f.run("job", "continue", "shop", "--rounds", "2")
     f.run("job", "watch", "shop")
     f.run("predict", "shop", "session=s1", *n1, until="release 2")
-    serve(addresses[1], token, rows)
+    serve(address, token, rows)
     yield report(f, "train again, and replace the release")
 
 

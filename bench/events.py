@@ -175,7 +175,8 @@ def federation(args: argparse.Namespace, shops: list[list[Row]]) -> Iterator[lis
                     raise SystemExit(log.read_text())
                 for i in range(len(shops)):
                     if args.catalogue:
-                        print(choir("data", "catalogue", args.catalogue, "--node", f"s{i}").splitlines()[-1])
+                        said = choir("data", "catalogue", args.catalogue, "--node", f"s{i}")
+                        print(said.splitlines()[-1])
                     choir("predict", ITEM, f"{SESSION}=nobody", "--node", f"s{i}", "--wait", "10m")
                 yield [Node(args.port + 1 + i, folder / f"nodes/s{i}/http.token") for i in range(len(shops))]
             finally:
@@ -195,7 +196,8 @@ def arguments() -> argparse.Namespace:
     p.add_argument("file")
     p.add_argument("--nodes", type=int, default=3)
     p.add_argument("--alone", action="store_true", help="also train each node by itself")
-    p.add_argument("--catalogue", type=os.path.abspath, help="a file of products for every node to import")
+    p.add_argument("--catalogue", type=os.path.abspath,
+                   help="a file of products for every node to import")
     p.add_argument("--job", default="", help="a line to add to the job file")
     p.add_argument("--port", type=int, default=25000, help="the first of the loopback ports to use")
     p.add_argument(

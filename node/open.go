@@ -143,6 +143,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		CardSecret: sha256.Sum256(append([]byte("choir/scorecard/v1"), n.id.Key.Seed()...)),
 	}
 	n.trainer = w
+	w.Examples.CatalogueBytes = n.tables.CatalogueBytes
 	n.openEncoders(w.Examples)
 	w.Encoders = n.encoders
 	w.Columns = columncheck.Open(n.cfg.Dir, n.box, n.tables, n.withholdsFigures, n.deps.Log)
@@ -205,8 +206,10 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 	n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions, Shares: n.cfg.shares(),
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
-		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
-		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows,
+		HistoryRows:     n.trainer.Examples.HistoryRows,
+		RememberedBytes: limits.RecentPredictionBytes(),
+		RequestBytes:    limits.RequestBytes(),
+		Personal:        n.personalAdjuster, Encode: n.encoders.EncodeRows,
 		TrainingSample: n.trainingSample, Histories: n.trainer.Examples.Histories, Recorder: logTo,
 		Personalises: func(m *model.Model) bool { return n.adapter.Allows(m) },
 		FixedMix:     n.cfg.Personalise != nil && !*n.cfg.Personalise})

@@ -22,6 +22,7 @@ func (n *Node) pollRequest(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := n.pollRequestDuringTask(finished)
 	n.worker.AddToPoll(req)
 	req.Keeps = n.jobsWithState()
+	req.HasTrainer = n.trainer.Programs.HasTrainer()
 	n.visit.Load().shorten(req)
 	return req
 }

@@ -125,6 +125,9 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 		n.dropEndedJobs(p.req, reply)
 		n.trainer.RecheckCode(ctx)
 		n.trainer.Runs.End(reply.Idle, reply.Forget)
+		if err := n.trainer.PruneCode(reply.NeededCode); err != nil {
+			n.deps.Log.Warn("could not remove unused trainer code", "error", err)
+		}
 		if err := n.worker.SettleStrategyState(reply.Ended); diskspace.IsFull(err) {
 			// A full disk is not fatal here. The coordinators will report the end of the attempt
 			// again, and the node then tries again to save the strategy's state.

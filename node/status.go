@@ -187,7 +187,7 @@ func (n *Node) Status() (*Status, error) {
 	s.Memory, s.TooLarge = limits.Memory, n.releases.Shortages()
 	s.Unserved = n.releases.Unserved()
 	s.Encoders = n.encoders.Status()
-	historyRows := limits.HistoryRows()
+	historyRows := n.trainer.Examples.HistoryRows()
 	if n.server != nil {
 		historyRows = n.server.HistoryRows()
 	}

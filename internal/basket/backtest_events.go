@@ -41,7 +41,7 @@ func (b *EventBacktest) Add(s *schemas.Schema, row schemas.Row) {
 	if n := len(l.readEvents(s, row, Test)); n > 0 {
 		id := l.visitFor(row, math.Inf(-1))
 		for i := range n {
-			b.rows[position{id, int32(len(x.visits[id].events) - 1 - i)}] = b.next
+			b.rows[position{id, int32(len(x.byVisit.Of(id)) - 1 - i)}] = b.next
 		}
 	}
 	b.next++

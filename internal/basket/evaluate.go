@@ -126,6 +126,7 @@ func (r *Recommender) heldOut() selection {
 
 // replay calls `each` for the selected baskets in time order. During a call, r.signals holds what
 // was known before the basket. Without Options.Repeats, it skips baskets that have no new item.
+// It also skips a customer's baskets beyond maxReread.
 func (r *Recommender) replay(baskets selection, each func(customer float64, t *target)) {
 	l, start, selected := r.Log, math.Inf(1), 0
 	for customer, b := range l.baskets {
@@ -150,6 +151,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.time(), b.time()) })
 	then := r.replaying(recent)
 	t, counted, credit := &target{has: make([]bool, l.Items.Len())}, 0, 0
+	read := rereads{}
 	for _, e := range events {
 		if baskets.has(e.customer, e.time(), e.use) {
 			credit += min(baskets.limit, selected)
@@ -158,13 +160,17 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 			continue
 		}
 		credit -= selected
+		known := l.known(e.basket)
+		if !read.allow(e.customer, len(known)) {
+			continue
+		}
 		for ; events[counted].time() < e.time(); counted++ {
 			l.countBasket(recent, events[counted].customer, events[counted].basket, 1)
 		}
 		if r.Pause != nil {
 			r.Pause()
 		}
-		r.predictFrom(then, l.known(e.basket))
+		r.predictFrom(then, known)
 		t.set(e.basket, &r.signals, r.Repeats)
 		if t.all > 0 {
 			each(e.customer, t)

@@ -25,36 +25,29 @@ type event struct {
 
 func (e event) isSearch() bool { return e.item < 0 }
 
-// visit holds the events of a session. A session in which a second customer signs in continues as
+// visit groups the events of a session. A session in which a second customer signs in continues as
 // another visit. A customer's events without a session form one visit.
 type visit struct {
-	events   []event
 	key      float64 // the session, or the customer if there is none
 	visitor  float64 // the customer if signedIn is true, and otherwise the session
 	signedIn bool
 	unsorted bool
 }
 
-// mention locates an event that has some item or word.
-type mention struct {
-	visit  int32
-	second uint32
-}
-
-func secondOf(time float64) uint32 { return uint32(min(max(time, 0), math.MaxUint32-1)) }
-
 // eventLog is the part of a Log that indexes an event log.
 type eventLog struct {
-	visits []visit
+	visits  []visit
+	byVisit timeline.Lists[event]
 	// sessions holds each session's current visit, and loose each customer's visit without a session.
-	sessions, loose map[float64]int32
+	sessions, loose visitTable
 	customers       map[float64][]int32 // all visits of each customer
 	unsorted        []int32             // the visits whose events are out of order
 	rows            int
 
 	// The node's own pairs are not stored. A prediction reads them from the newest visits that mention
 	// its items or words, so they are always current, and take little memory.
-	byItem, byWord *timeline.Index[mention]
+	byItem, byWord mentions
+	wordLists      map[float64]int32 // the list in byWord for each key; list 0 is empty
 	terms          terms
 
 	kinds    map[string]uint8
@@ -69,9 +62,8 @@ type eventLog struct {
 }
 
 func newEventLog() *eventLog {
-	return &eventLog{sessions: map[float64]int32{}, loose: map[float64]int32{},
-		customers: map[float64][]int32{}, kinds: map[string]uint8{},
-		byItem: timeline.New[mention](), byWord: timeline.New[mention]()}
+	return &eventLog{customers: map[float64][]int32{}, kinds: map[string]uint8{},
+		wordLists: map[float64]int32{}}
 }
 
 // readEvents converts a row to its search and its event with an item, of which one may be absent.
@@ -136,20 +128,27 @@ func (l *Log) addEvents(s *schemas.Schema, row schemas.Row, use Use) {
 	id := l.visitFor(row, events[0].time)
 	v := &x.visits[id]
 	for _, e := range events {
-		if n := len(v.events); n > 0 && e.time < v.events[n-1].time && !v.unsorted {
-			v.unsorted, x.unsorted = true, append(x.unsorted, id)
+		if !v.unsorted && e.time < x.lastTime(id) {
+			v.unsorted = true
+			x.unsorted = append(x.unsorted, id)
 		}
-		if n := len(v.events); n == cap(v.events) { // append would double the capacity
-			v.events = append(make([]event, 0, n+n/4+2), v.events...)
-		}
-		v.events = append(v.events, e)
-		index, keys := x.keysOf(e)
-		for _, key := range keys {
-			index.Add(key, mention{id, secondOf(e.time)})
-		}
+		x.byVisit.Add(id, e)
+		x.mention(id, e)
 		l.countEvent(e, v.visitor, 1)
 	}
 	x.rows++
+	l.backlog.rows++
+	if v.unsorted {
+		l.backlog.longest = max(l.backlog.longest, len(x.byVisit.Of(id)))
+	}
+}
+
+// lastTime returns the time of the last event in a visit's list, or -Inf if it has none.
+func (x *eventLog) lastTime(visit int32) float64 {
+	if events := x.byVisit.Of(visit); len(events) > 0 {
+		return events[len(events)-1].time
+	}
+	return math.Inf(-1)
 }
 
 // removeEvents leaves the mentions of a row, because readers skip those that have no event.
@@ -163,8 +162,8 @@ func (l *Log) removeEvents(s *schemas.Schema, row schemas.Row) {
 	found := false
 	for _, e := range events {
 		same := func(o event) bool { return o.time == e.time && o.item == e.item && o.kind == e.kind }
-		if at := slices.IndexFunc(v.events, same); at >= 0 {
-			v.events = slices.Delete(v.events, at, at+1)
+		if at := slices.IndexFunc(x.byVisit.Of(id), same); at >= 0 {
+			x.byVisit.Delete(id, at)
 			found = true
 			l.countEvent(e, v.visitor, -1)
 		}
@@ -174,11 +173,34 @@ func (l *Log) removeEvents(s *schemas.Schema, row schemas.Row) {
 	}
 }
 
-func (x *eventLog) keysOf(e event) (*timeline.Index[mention], []float64) {
-	if e.isSearch() {
-		return x.byWord, x.terms.keys(-e.item)
+// mention records that a visit has an event's item, or its term and words.
+func (x *eventLog) mention(visit int32, e event) {
+	m := mention{visit, secondOf(e.time)}
+	if !e.isSearch() {
+		x.byItem.add(e.item, m)
+		return
 	}
-	return x.byItem, []float64{float64(e.item)}
+	for _, key := range x.terms.keys(-e.item) {
+		if x.wordLists[key] == 0 {
+			x.wordLists[key] = int32(len(x.wordLists) + 1)
+		}
+		x.byWord.add(x.wordLists[key], m)
+	}
+}
+
+// ofWord returns the mentions of a term or word; see searchKeys.
+func (x *eventLog) ofWord(key float64) []mention { return x.byWord.Of(x.wordLists[key]) }
+
+// load is Log.Load for an event log. Meanwhile a visit shows only its last event. That suffices,
+// because the first event sets `recount`, so the popularity is counted later.
+func (x *eventLog) load(rows int, fill func()) {
+	x.byVisit.BeginLoad(rows)
+	x.byItem.BeginLoad(rows)
+	x.byWord.BeginLoad(0)
+	fill()
+	x.byVisit.EndLoad()
+	x.byItem.EndLoad()
+	x.byWord.EndLoad()
 }
 
 // visitFor returns the visit that a row belongs to, and creates it if necessary. If a session has
@@ -186,14 +208,13 @@ func (x *eventLog) keysOf(e event) (*timeline.Index[mention], []float64) {
 func (l *Log) visitFor(row schemas.Row, time float64) int32 {
 	x := l.events
 	session, customer := x.places.Visitor(row)
-	byKey, key, named := x.sessions, session, !math.IsNaN(customer)
+	byKey, key := &x.sessions, session
 	if math.IsNaN(session) {
-		byKey, key = x.loose, customer
+		byKey, key = &x.loose, customer
 	}
-	id, known := byKey[key]
+	id, known := byKey.find(x.visits, key)
 	if !known || x.visits[id].isOfAnother(customer) {
-		later := !known || len(x.visits[id].events) == 0 ||
-			time >= x.visits[id].events[len(x.visits[id].events)-1].time
+		later := !known || time >= x.lastTime(id)
 		if known {
 			id = x.visitOf(customer, key)
 		}
@@ -201,11 +222,11 @@ func (l *Log) visitFor(row schemas.Row, time float64) int32 {
 			id, x.visits = int32(len(x.visits)), append(x.visits, visit{key: key, visitor: key})
 		}
 		if later {
-			byKey[key] = id
+			byKey.set(x.visits, id)
 		}
 	}
-	if v := &x.visits[id]; named && !v.signedIn {
-		for _, e := range v.events {
+	if v := &x.visits[id]; !math.IsNaN(customer) && !v.signedIn {
+		for _, e := range x.byVisit.Of(id) {
 			l.countVisitor(&l.recent, e.item, v.visitor, -1)
 			l.countVisitor(&l.recent, e.item, customer, 1)
 		}
@@ -249,31 +270,18 @@ func (l *Log) countEvent(e event, visitor float64, sign int32) {
 func (l *Log) settleEvents() {
 	x := l.events
 	for _, id := range x.unsorted {
-		v := &x.visits[id]
-		slices.SortStableFunc(v.events, func(a, b event) int { return cmp.Compare(a.time, b.time) })
-		v.unsorted = false
+		slices.SortStableFunc(x.byVisit.Of(id),
+			func(a, b event) int { return cmp.Compare(a.time, b.time) })
+		x.visits[id].unsorted = false
 	}
 	x.unsorted = nil
-	sortMentions(x.byItem)
-	sortMentions(x.byWord)
+	x.byItem.settle()
+	x.byWord.settle()
 	if !x.recount {
 		return
 	}
 	l.calendar, x.recount = newCalendar(x.times, x.times, false), false
 	l.recent = l.popularityBefore(math.Inf(1))
-}
-
-func sortMentions(index *timeline.Index[mention]) {
-	older := func(a, b mention) int { return cmp.Compare(a.second, b.second) }
-	for key, from := range index.Changed {
-		if all := index.Events[key]; !slices.IsSortedFunc(all[max(from-1, 0):], older) {
-			first, _ := slices.BinarySearchFunc(all[:from], slices.MinFunc(all[from:], older), older)
-			slices.SortStableFunc(all[first:], older)
-		}
-	}
-	if len(index.Changed) > 0 {
-		index.Settled()
-	}
 }
 
 func (l *Log) popularityBefore(time float64) (p popularity) {
@@ -290,7 +298,7 @@ func (l *Log) popularityBefore(time float64) (p popularity) {
 // withItems yields all events other than searches, with their visitors.
 func (x *eventLog) withItems(yield func(visitor float64, e event) bool) {
 	for i := range x.visits {
-		for _, e := range x.visits[i].events {
+		for _, e := range x.byVisit.Of(int32(i)) {
 			if !e.isSearch() && !yield(x.visits[i].visitor, e) {
 				return
 			}
@@ -311,6 +319,6 @@ func (l *Log) KnowsVisitor(session, customer float64) bool {
 	if l.events == nil {
 		return l.Knows(customer)
 	}
-	_, known := l.events.sessions[session]
+	_, known := l.events.sessions.find(l.events.visits, session)
 	return known || len(l.events.customers[customer]) > 0
 }

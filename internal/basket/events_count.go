@@ -56,8 +56,9 @@ func (l *Log) paths(held holdout) *paths {
 		left := maxCustomerItems
 		visitor++
 		for _, id := range visits {
-			v, from := &x.visits[id], len(p.items)
-			for _, e := range slices.Backward(v.events) {
+			v := &x.visits[id]
+			from := len(p.items)
+			for _, e := range slices.Backward(x.byVisit.Of(id)) {
 				if left > 0 && l.countsEvent(v.visitor, e, held) && e.item != p.items[len(p.items)-1] {
 					add(e.item)
 					left--
@@ -156,6 +157,7 @@ func (l *Log) countEvents(m Model) []int32 {
 	afterAt, nearbyAt, rareAt := eventSections(ids)
 	rest := sketch{sparse.Dense(vector), rareAt, len(vector) - rareAt}
 	rare := commonPairs{limit: m.shareOf(rest.capacity(), own)}
+	rare.pairs = make([]pair, 0, 2*rare.limit)
 	rank, n := m.ranks(), min(ids, maxFrequentEvents)
 	after, nearby := visitors, newVisitorTally(ids)
 	for a := range int32(ids) {

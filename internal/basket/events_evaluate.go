@@ -23,14 +23,16 @@ type eventCase struct {
 	purchase  bool
 }
 
-func (x *eventLog) eventOf(c eventCase) event { return x.visits[c.visit].events[c.at] }
+func (x *eventLog) eventOf(c eventCase) event { return x.byVisit.Of(c.visit)[c.at] }
 
 // cases returns the cases of the events that `has` selects, oldest first.
 func (x *eventLog) cases(has func(visitor float64, e event) bool) (cases []eventCase) {
 	for id := range int32(len(x.visits)) {
-		v, order := &x.visits[id], int32(0)
-		for at := int32(1); at < int32(len(v.events)); at++ {
-			e, previous := v.events[at], v.events[at-1]
+		v := &x.visits[id]
+		events := x.byVisit.Of(id)
+		order := int32(0)
+		for at := int32(1); at < int32(len(events)); at++ {
+			e, previous := events[at], events[at-1]
 			if !e.purchase || !previous.purchase || secondOf(previous.time) != secondOf(e.time) {
 				order = at
 			}
@@ -65,6 +67,7 @@ func (x *eventLog) selectCases(events selection) (sample []eventCase) {
 
 // replayEvents calls `each` for cases that are in time order. During a call, r.events holds what was
 // known before the case. Without Options.Repeats, it skips cases whose item the visit already has.
+// It also skips a customer's cases beyond maxReread.
 func (r *Recommender) replayEvents(cases []eventCase, each func(visitor float64, item int32)) {
 	if len(cases) == 0 {
 		return
@@ -83,8 +86,14 @@ func (r *Recommender) replayEvents(cases []eventCase, each func(visitor float64,
 	}
 	slices.SortStableFunc(later, func(a, b visitorEvent) int { return cmp.Compare(a.time, b.time) })
 	then := r.replaying(new(l.popularityBefore(start)))
+	read := rereads{}
 	for _, c := range cases {
 		v, e := &x.visits[c.visit], x.eventOf(c)
+		t := situation{visit: c.visit, time: e.time, customer: math.NaN(), purchase: c.purchase}
+		t.setPast(v, x.byVisit.Of(c.visit)[:c.known])
+		if !read.allow(t.customer, len(x.customers[t.customer])) {
+			continue
+		}
 		for ; len(later) > 0 && later[0].time < e.time; later = later[1:] {
 			then.recent.addItem(later[0].item, l.calendar.weight(later[0].time), 1)
 			l.countVisitor(then.recent, later[0].item, later[0].visitor, 1)
@@ -92,8 +101,6 @@ func (r *Recommender) replayEvents(cases []eventCase, each func(visitor float64,
 		if r.Pause != nil {
 			r.Pause()
 		}
-		t := situation{visit: c.visit, time: e.time, customer: math.NaN(), purchase: c.purchase}
-		t.setPast(v, int(c.known))
 		s.begin(then, nil)
 		s.set(t, r.Local)
 		if r.Repeats || !s.owns(e.item) {
@@ -149,7 +156,8 @@ func (r *Recommender) testEvents(events selection) (outcomes []Outcome) {
 func (r *Recommender) measureEvent(visitor float64, item int32, c eventChoice) Outcome {
 	s := r.events
 	o := Outcome{Customer: visitor, Purchase: s.purchase, Next: !s.purchase}
-	o.Repeat, o.HasNew = o.Next && s.owns(item), o.Next && !s.owns(item)
+	o.Repeat = o.Next && s.owns(item)
+	o.HasNew = o.Next && !o.Repeat
 	gains := func() (onAll, onNew float64) {
 		s.exclude(s.hidden())
 		if r.Repeats {

@@ -50,7 +50,8 @@ type example struct {
 // example returns the example for the signals that are set.
 func (s *eventSignals) example(chosen int32, visitor float64) example {
 	e := example{fold: foldOf(visitor), purchase: s.purchase}
-	hidden, recent := s.hidden(), inverse(s.recent.total)
+	hidden := s.hidden()
+	recent := inverse(s.recent.total)
 	add := func(item int32, g signal, score float32) {
 		if item == chosen {
 			e.chosen[g] += score
@@ -64,8 +65,10 @@ func (s *eventSignals) example(chosen int32, visitor float64) example {
 	}
 	e.all[sharedPopular], e.all[localPopular] = 1, 1
 	for _, item := range s.owned {
-		shared, own := s.model.share(item), float32(recent*s.recent.weight(item))
-		e.all[sharedPopular], e.all[localPopular] = e.all[sharedPopular]-shared, e.all[localPopular]-own
+		shared := s.model.share(item)
+		own := float32(recent * s.recent.weight(item))
+		e.all[sharedPopular] -= shared
+		e.all[localPopular] -= own
 		add(item, seen+sharedPopular, shared)
 		add(item, seen+localPopular, own)
 	}

@@ -4,8 +4,6 @@ import (
 	"math"
 	"slices"
 	"sort"
-
-	"choir.example/internal/data/timeline"
 )
 
 // signal identifies one way of scoring items for a visitor. Each sums to at most 1 over all items.
@@ -97,7 +95,9 @@ func (s *eventSignals) add(item int32, g signal, score float32) {
 
 // voteOwnItems also sets s.owned, newest first, and their `own` to the reciprocal of their age.
 func (s *eventSignals) voteOwnItems() {
-	view, kinds, steps := s.log.viewKind(), map[int32]uint8{}, map[int32]float32{}
+	view := s.log.viewKind()
+	kinds := map[int32]uint8{}
+	steps := map[int32]float32{}
 	var events, returns, total float32
 	previous := int32(0)
 	for _, e := range slices.Backward(s.past) {
@@ -107,15 +107,18 @@ func (s *eventSignals) voteOwnItems() {
 		events++
 		total += 1 / events
 		if c := s.candidate(e.item); c.bought == 0 {
-			s.owned, kinds[e.item] = append(s.owned, e.item), e.kind
-			c.bought, c.own = 1/(events*events), 1/events
+			s.owned = append(s.owned, e.item)
+			kinds[e.item] = e.kind
+			c.bought = 1 / (events * events)
+			c.own = 1 / events
 		} else if e.item != previous {
 			returns++
 		}
 		if kinds[e.item] == view { // looking at an item does not take it out of the cart
 			kinds[e.item] = e.kind
 		}
-		steps[e.item], previous = steps[e.item]+1/events, e.item
+		steps[e.item] += 1 / events
+		previous = e.item
 	}
 	for i, item := range s.owned {
 		share := steps[item] / total
@@ -131,7 +134,7 @@ func (s *eventSignals) voteOwnItems() {
 func (s *eventSignals) voteEarlierVisits() {
 	from, age := len(s.votes), float32(0)
 	for _, id := range s.log.newestFirst(s.log.customers[s.customer], s.time) {
-		for _, e := range slices.Backward(s.log.visits[id].before(s.time)) {
+		for _, e := range slices.Backward(s.log.before(id, s.time)) {
 			if id == s.visit || age == maxPast {
 				break
 			}
@@ -185,7 +188,7 @@ func (s *eventSignals) voteTwoSteps(item int32) {
 func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight float32) {
 	from := len(s.votes)
 	has := func(e event) bool { return e.item == item }
-	s.eachMention(s.log.byItem, float64(item), visits, has, func(_ float64, events []event, at int) {
+	s.eachMention(s.log.byItem.Of(item), visits, has, func(_ float64, events []event, at int) {
 		for _, step := range [...]int{-1, 1} {
 			d, previous := float32(0), item
 			// The bound on events stops the search in a long run of one item.
@@ -231,7 +234,8 @@ func (s *eventSignals) voteSearch() {
 	from := len(s.votes)
 	var total float32
 	for _, key := range keys[1:] {
-		weight := float32(1 / math.Sqrt(float64(len(s.mentionsBefore(s.log.byWord, key))+pairShrinkage)))
+		searches := len(s.known(s.log.ofWord(key)))
+		weight := float32(1 / math.Sqrt(float64(searches+pairShrinkage)))
 		if s.voteChoices(key, word, weight) {
 			total += weight
 		}
@@ -247,7 +251,8 @@ func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 	from := len(s.votes)
 	clear(s.chosen)
 	has := func(e event) bool { return e.isSearch() && s.log.terms.has(-e.item, key) }
-	s.eachMention(s.log.byWord, key, maxVisitsOfLast, has, func(visitor float64, events []event, at int) {
+	all := s.log.ofWord(key)
+	s.eachMention(all, maxVisitsOfLast, has, func(visitor float64, events []event, at int) {
 		for rank, e := range events[at+1 : min(at+1+maxChoices, len(events))] {
 			if e.isSearch() {
 				return
@@ -265,29 +270,30 @@ func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 	return len(kept) > 0
 }
 
-func (s *eventSignals) mentionsBefore(index *timeline.Index[mention], key float64) []mention {
-	all, end := index.Events[key], secondOf(s.time)
+// known returns the mentions that precede the situation.
+func (s *eventSignals) known(all []mention) []mention {
+	end := secondOf(s.time)
 	if s.time == endOfTime {
 		return all
 	}
 	return all[:sort.Search(len(all), func(i int) bool { return all[i].second >= end })]
 }
 
-// eachMention calls `each` for up to `limit` other visits that mention a key, newest first. It
-// passes the visit's visitor and events, and the position of the last one that `has` the key.
+// eachMention calls `each` for up to `limit` other visits among some mentions, newest first. It
+// passes the visit's visitor and events, and the position of the last one that `has` selects.
 func (s *eventSignals) eachMention(
-	index *timeline.Index[mention], key float64, limit int, has func(event) bool,
+	all []mention, limit int, has func(event) bool,
 	each func(visitor float64, events []event, at int),
 ) {
 	s.readBy = append(s.readBy, make([]uint32, len(s.log.visits)-len(s.readBy))...)
 	s.pass++
-	mentions := s.mentionsBefore(index, key)
+	known := s.known(all)
 	// One visit may have most of the mentions, so their number is bounded too.
-	for _, m := range slices.Backward(mentions[max(len(mentions)-8*limit, 0):]) {
+	for _, m := range slices.Backward(known[max(len(known)-8*limit, 0):]) {
 		if m.visit == s.visit || s.readBy[m.visit] == s.pass {
 			continue
 		}
-		events := s.log.visits[m.visit].before(s.time)
+		events := s.log.before(m.visit, s.time)
 		at := sort.Search(len(events), func(i int) bool { return secondOf(events[i].time) > m.second })
 		for at--; at >= 0 && secondOf(events[at].time) == m.second; at-- {
 			if has(events[at]) {

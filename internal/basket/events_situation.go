@@ -31,13 +31,14 @@ type situation struct {
 func (x *eventLog) situationOf(q Query) situation {
 	t := situation{visit: noVisit, time: endOfTime, customer: q.Customer, words: q.Words,
 		purchase: q.Purchase}
-	if id, known := x.sessions[q.Session]; known && !x.visits[id].isOfAnother(q.Customer) {
+	id, known := x.sessions.find(x.visits, q.Session)
+	if known && !x.visits[id].isOfAnother(q.Customer) {
 		t.visit = id
 	} else if visits := x.newestFirst(x.customers[q.Customer], endOfTime); len(visits) > 0 {
 		t.visit = visits[0]
 	}
 	if t.visit != noVisit {
-		t.setPast(&x.visits[t.visit], len(x.visits[t.visit].events))
+		t.setPast(&x.visits[t.visit], x.byVisit.Of(t.visit))
 	}
 	t.past = slices.Clip(t.past) // appending must not write into the visit
 	for _, item := range q.With[max(len(q.With)-maxPast, 0):] {
@@ -47,9 +48,9 @@ func (x *eventLog) situationOf(q Query) situation {
 	return t
 }
 
-// setPast sets the past to the first n events of a visit, and finds the customer in them.
-func (t *situation) setPast(v *visit, n int) {
-	t.past = v.events[max(n-maxPast, 0):n]
+// setPast sets the past to the known events of a visit, and finds the customer in them.
+func (t *situation) setPast(v *visit, known []event) {
+	t.past = known[max(len(known)-maxPast, 0):]
 	if math.IsNaN(t.customer) && slices.ContainsFunc(t.past, func(e event) bool { return e.named }) {
 		t.customer = v.visitor
 	}
@@ -66,7 +67,7 @@ func (t *situation) current() int32 {
 // newestFirst sorts visits by their last event before a time, and omits those without one.
 func (x *eventLog) newestFirst(visits []int32, before float64) []int32 {
 	last := func(id int32) float64 {
-		if events := x.visits[id].before(before); len(events) > 0 {
+		if events := x.before(id, before); len(events) > 0 {
 			return events[len(events)-1].time
 		}
 		return math.Inf(-1)
@@ -79,9 +80,11 @@ func (x *eventLog) newestFirst(visits []int32, before float64) []int32 {
 	return visits
 }
 
-func (v *visit) before(time float64) []event {
-	if n := len(v.events); n == 0 || v.events[n-1].time < time {
-		return v.events
+// before returns a visit's events before a time.
+func (x *eventLog) before(visit int32, time float64) []event {
+	events := x.byVisit.Of(visit)
+	if n := len(events); n == 0 || events[n-1].time < time {
+		return events
 	}
-	return v.events[:sort.Search(len(v.events), func(i int) bool { return v.events[i].time >= time })]
+	return events[:sort.Search(len(events), func(i int) bool { return events[i].time >= time })]
 }

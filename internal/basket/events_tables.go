@@ -80,7 +80,9 @@ func reliable(visitors int64) float32 {
 // rareSteps decodes a sum of sketches, and sorts the result by item.
 func (m Model) rareSteps(sum []int64, rank []int) (steps []step) {
 	ids := int32(m.ids())
-	for _, p := range decodeSketch(sum, 2*m.ids()) {
+	pairs := decodeSketch(sum, 2*m.ids())
+	steps = make([]step, 0, 2*len(pairs))
+	for _, p := range pairs {
 		count, a, b := reliable(int64(p.count)), p.a, p.b%ids
 		switch {
 		case count == 0 || a >= ids || b == 0 || a == b || min(rank[a], rank[b]) >= 0:

@@ -9,7 +9,7 @@ type terms struct {
 	ends    []int32           // for each term, the end of its words
 }
 
-// termKey returns the key of a whole term in eventLog.byWord. It is negative, unlike those of words.
+// termKey returns the key of a whole term in a log's index. It is negative, unlike those of words.
 func termKey[W int32 | float64](words []W) float64 {
 	var h uint64
 	for _, word := range words {

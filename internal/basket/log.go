@@ -19,6 +19,7 @@ type Log struct {
 	customers *timeline.Index[line]
 	calendar  calendar
 	recent    popularity
+	backlog   backlog
 	// testSplit is true if the rows come from a table with a test split; see reserves.
 	testSplit bool
 	receipts  bool // the rows have no customers; see receipts.go
@@ -60,10 +61,10 @@ func (l *Log) Add(s *schemas.Schema, row schemas.Row, use Use) {
 }
 
 // Load calls `fill`, which adds about n rows to the empty log and does nothing else with it. The
-// rows of a purchase log then take less memory; see timeline.Index.Load.
+// rows then take less memory; see timeline.Index.Load.
 func (l *Log) Load(n int, fill func()) {
 	if l.events != nil {
-		fill()
+		l.events.load(n, fill)
 		return
 	}
 	l.customers.Load(n, fill)
@@ -95,6 +96,8 @@ func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line
 	}
 	customer = row[l.layout.customer]
 	n, ok = l.layout.read(row, l.Items)
+	l.backlog.rows++
+	l.backlog.longest = max(l.backlog.longest, len(l.customers.Events[customer]))
 	if ok && l.customers.Touch(customer, 0) {
 		l.countRecent(customer, -1)
 	}
@@ -103,6 +106,7 @@ func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line
 
 // settle brings the baskets and the popularity up to date.
 func (l *Log) settle() {
+	l.backlog = backlog{}
 	l.recent.grow(l.Items.Len())
 	if l.events != nil {
 		l.settleEvents()

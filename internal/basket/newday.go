@@ -42,7 +42,7 @@ func (l *Log) countSince(time float64, sign int32) {
 	}
 	for i := 0; l.events != nil && i < len(l.events.visits); i++ {
 		v := &l.events.visits[i]
-		for _, e := range slices.Backward(v.events) {
+		for _, e := range slices.Backward(l.events.byVisit.Of(int32(i))) {
 			if e.time < time && !v.unsorted {
 				break
 			}

@@ -166,11 +166,13 @@ func Fit(logs ...*Log) Model {
 	if logs[0].events != nil {
 		width, counts, view, more = EventWidth(ids), EventCountsLen(ids), ViewEvents, ids*EventWidth(ids)
 	}
-	m, sum := view(make([]float32, Size(ids, width)+more), ids), make([]int64, counts)
+	m := view(make([]float32, Size(ids, width)+more), ids)
 	for range Rounds {
-		clear(sum)
+		var sum []int64 // it is allocated late, because counting needs much memory too
 		for _, l := range logs {
-			for i, count := range l.Count(m) {
+			vector := l.Count(m)
+			sum = lengthen(sum, counts)
+			for i, count := range vector {
 				sum[i] += int64(count)
 			}
 		}

@@ -49,6 +49,9 @@ func (s Sample) meanBelowZero(z float64, periods int64) bool {
 
 // MeanStdDev returns the mean and the population standard deviation.
 func MeanStdDev(values []float64) (mean, stdDev float64) {
+	if len(values) > 0 && slices.Min(values) == slices.Max(values) {
+		return values[0], 0 // the sums would leave a rounding error
+	}
 	n, variance := float64(len(values)), 0.0
 	for _, x := range values {
 		mean += x / n

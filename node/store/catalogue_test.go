@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,6 +54,11 @@ func wantProducts(t *testing.T, s *Store, want string) {
 		if err != nil || strings.Join(got, ",") != want {
 			t.Fatalf("index %d: got %q, %v; want %s", i, got, err, want)
 		}
+	}
+	indexed, _ := s.Catalogue().ChangeUnavailable(t.Context(), unavailable.Change{})
+	scanned, _ := products.New(s.table).ChangeUnavailable(t.Context(), unavailable.Change{})
+	if !slices.Equal(indexed.Items, scanned.Items) {
+		t.Fatalf("the unavailable items are %v, want %v", indexed, scanned)
 	}
 }
 

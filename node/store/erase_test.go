@@ -234,16 +234,14 @@ func TestOldFileGivesNothingWithTheKeysAfterAnErasure(t *testing.T) {
 	}
 }
 
-// An erasure seals data before every write. The test copies the directory at each of those points,
-// to get the files that a killed process would leave.
-func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
-	tier.Long.Require(t)
-	f := threeTables(t)
-	var crashes []string
+// crashesIn returns directories with the files that a process would leave if it were killed during
+// a change. Data is sealed before every write, so it copies the files at each of those points.
+func (f *forgetful) crashesIn(t *testing.T, change func()) (crashes []string) {
 	var last map[string][]byte
 	f.sealing = func() {
 		if now := filesBelow(t, f.dir); !maps.EqualFunc(now, last, bytes.Equal) {
-			last, crashes = now, append(crashes, t.TempDir())
+			last = now
+			crashes = append(crashes, t.TempDir())
 			for path, body := range now {
 				path = filepath.Join(crashes[len(crashes)-1], path)
 				f.ok(os.MkdirAll(filepath.Dir(path), 0o700))
@@ -251,8 +249,15 @@ func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
 			}
 		}
 	}
-	f.erase("77")
+	change()
 	f.sealing = nil
+	return crashes
+}
+
+func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
+	tier.Long.Require(t)
+	f := threeTables(t)
+	crashes := f.crashesIn(t, func() { f.erase("77") })
 	if len(crashes) < 8 {
 		t.Errorf("only %d states, want one for each step in each table", len(crashes))
 	}

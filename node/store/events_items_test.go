@@ -10,33 +10,58 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/race"
 	"choir.example/node/internal/nodetest"
 )
 
-// A copy of the list of items would take 1.1 MB, and an index of it more.
-func TestPostsNeitherCopyNorIndexTheItems(t *testing.T) {
-	allocated := func(e *eventTable, prefix string) uint64 {
-		const posts = 10
-		post := func(i int) { e.post(fmt.Sprintf(`{"session":"s","item":"%s%d"}`, prefix, i)) }
-		post(0)
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		for i := range posts {
-			post(1 + i)
-		}
-		runtime.ReadMemStats(&after)
-		return (after.TotalAlloc - before.TotalAlloc) / posts
-	}
+// A copy of the list of items would take 1.1 MB.
+func TestWritesNeitherCopyNorIndexTheItems(t *testing.T) {
 	e := largeEventTable(t, manyItems)
-	for _, prefix := range []string{"p", "new"} {
-		if n := allocated(e, prefix); n > 1<<20 {
-			t.Errorf("an event with an item like %s1 allocates %d bytes", prefix, n)
+	post := func(prefix string, i int) {
+		e.post(fmt.Sprintf(`{"session":"s","item":"%s%d"}`, prefix, i))
+	}
+	writes := map[string]func(i int){
+		"a known item": func(i int) { post("p", i) },
+		"a new item":   func(i int) { post("new", i) },
+		"a new item after a rejected one": func(i int) {
+			const batch = `{"session":"s","item":"bad"}` + "\n" + `{"session":"s","at":"never"}`
+			if _, err := e.tryPost(batch, ""); err == nil {
+				t.Error("an invalid event was stored")
+			}
+			post("after", i)
+		},
+		"a lookup for feedback": func(int) {
+			g := e.NewGrowth(e.Schema())
+			for n := range 20 {
+				must(t, g.Set(make(schemas.Row, g.Schema().Values()), "item", fmt.Sprint("p", n)))
+			}
+		},
+	}
+	post("first", 0)
+	for name, write := range writes {
+		// Under the race detector, sync.Pool drops its buffers at random.
+		if n := allocatedBy(write); n > 500<<10 && !race.Enabled {
+			t.Errorf("%s allocates %d bytes", name, n)
 		}
 	}
 	if done := e.file(eventsFrom(manyItems-2000, 3000)); done.Added != 1000 ||
 		done.Unchanged != 2000 {
 		t.Errorf("an overlapping file: %v", done)
 	}
+}
+
+// allocatedBy returns the median number of bytes that a call allocates.
+func allocatedBy(f func(i int)) uint64 {
+	var all []uint64
+	for i := range 7 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		f(i)
+		runtime.ReadMemStats(&after)
+		all = append(all, after.TotalAlloc-before.TotalAlloc)
+	}
+	slices.Sort(all)
+	return all[len(all)/2]
 }
 
 func TestConcurrentPostsKeepTheirNewItems(t *testing.T) {

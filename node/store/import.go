@@ -109,6 +109,12 @@ func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Tak
 	return s.GrowByOutcomes(nil, outcomes, replace, at)
 }
 
+// NewGrowth is like growth.New for a version of the table's schema. The result uses the table's
+// index of its categories and items instead of searching them.
+func (s *Store) NewGrowth(schema *schemas.Schema) *growth.Growth {
+	return s.importer.NewGrowth(schema)
+}
+
 // GrowByOutcomes is like AddOutcomes, but also extends the table's schema. g holds the new
 // categories and ranges that the outcomes need, and may be nil. Only rows that are actually stored
 // extend the schema; expired rows and rows that a tombstone blocks do not.

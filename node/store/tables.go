@@ -232,6 +232,15 @@ func (t *Tables) All() (open []*Store, err error) {
 	return open, err
 }
 
+// CatalogueBytes returns the memory that the tables' catalogues occupy.
+func (t *Tables) CatalogueBytes() (bytes int64) {
+	open, _ := t.All() // a damaged table has no catalogue in memory
+	for _, s := range open {
+		bytes += s.Catalogue().Bytes()
+	}
+	return bytes
+}
+
 // List returns a summary of every table, sorted by name.
 func (t *Tables) List() []Table {
 	all := []Table{}

@@ -5,7 +5,7 @@
 //	x.Put(catalogue.Item{ID: "v1", Title: "Glass vase", Attributes: attributes})
 //	filter, err := x.Filter([]catalogue.Condition{{Attribute: "category", Values: vases}})
 //
-// The package knows nothing about events or storage. An item takes about 140 bytes.
+// The package knows nothing about events or storage. An item takes about 90 bytes.
 package catalogue
 
 import (
@@ -111,13 +111,23 @@ func (x *Index) Bytes() int64 {
 // Title returns an item's title, and whether the index has the item.
 func (x *Index) Title(id string) (string, bool) {
 	slot := x.Slot(schemas.ItemName(id))
-	title, _ := x.titles.record(slot)
-	return string(title), x.Lists(slot)
+	return x.titles.text(slot), x.Lists(slot)
 }
 
 // Unavailable reports whether the index, which may be nil, marks an item as unavailable.
 func (x *Index) Unavailable(id string) bool {
 	return x != nil && !x.Available(x.Slot(schemas.ItemName(id)))
+}
+
+// UnavailableIDs returns the ids of the unavailable items. The index may be nil.
+func (x *Index) UnavailableIDs() []string {
+	ids := []string{}
+	for slot := Slot(1); x != nil && int(slot) < len(x.states); slot++ {
+		if !x.Available(slot) {
+			ids = append(ids, x.ID(slot))
+		}
+	}
+	return ids
 }
 
 // Slots returns the largest slot plus one.

@@ -32,7 +32,7 @@ func (x *Index) Similar(to Slot, accept func(Slot) bool) []Match {
 	var buffer [maxWords]word
 	var words []weighted
 	var norm float32
-	for _, w := range x.titles.words(buffer[:0], to) {
+	for _, w := range x.titles.words(&buffer, to) {
 		words = append(words, x.weigh(w))
 		norm += words[len(words)-1].weight
 	}
@@ -40,7 +40,7 @@ func (x *Index) Similar(to Slot, accept func(Slot) bool) []Match {
 	matches := x.shortlist(words, func(slot Slot) bool { return slot != to && accept(slot) })
 	for i := range matches {
 		var dot, other float32
-		for _, w := range x.titles.words(buffer[:0], matches[i].Slot) {
+		for _, w := range x.titles.words(&buffer, matches[i].Slot) {
 			at := slices.IndexFunc(words, func(v weighted) bool { return v.word == w })
 			if at >= 0 {
 				dot += words[at].weight

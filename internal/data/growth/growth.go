@@ -38,8 +38,9 @@ type Growth struct {
 	// indexes holds, by column, the indexes of `from` that g has taken from the vocabularies.
 	vocabularies *Vocabularies
 	indexes      []*index
-	// added maps the words that g has added to each column to their numbers in a row.
-	added []map[string]float64
+	// added finds the words that g has added to each column. It is nil for the other columns.
+	added    []*spellings
+	finished bool // others may be using the schema
 	// scans counts the linear searches that lookUp has made instead of building an index.
 	scans int
 	// `unknown` holds a count for each column. It is the number of values that were read as missing
@@ -97,16 +98,28 @@ func (v *Vocabularies) growth(s *schemas.Schema) *Growth {
 	}
 	n := len(s.Columns)
 	return &Growth{from: s, schema: &own, places: schemas.Places(s), vocabularies: v,
-		indexes: make([]*index, n), added: make([]map[string]float64, n), unknown: make([]int, n),
+		indexes: make([]*index, n), added: make([]*spellings, n), unknown: make([]int, n),
 		nulls: make([]nullWords, n)}
 }
 
 // Finish validates the grown schema. g must read no values afterwards.
 func Finish(g *Growth) error {
+	g.finished = true
 	for k := range g.schema.Columns {
 		g.vocabularies.keepSpare(&g.schema.Columns[k])
 	}
 	return schemas.ValidateGrown(g.schema, g.from)
+}
+
+// Discard lets the table's next writer overwrite the words that g has added, so that it need not
+// copy the lists. It does nothing after Finish. Otherwise g and its schema must not be used again.
+func Discard(g *Growth) {
+	for k := range g.added {
+		if g.added[k] != nil && !g.finished {
+			g.vocabularies.returnSpare(&g.schema.Columns[k], &g.from.Columns[k])
+			g.added[k] = nil
+		}
+	}
 }
 
 // StartedFrom reports whether g started from s itself, so that its rows need no Rebase.
@@ -176,9 +189,8 @@ func (g *Growth) rollback() {
 			g.unknown[s.k]--
 		}
 		for _, word := range c.Categories[len(s.was.Categories):] {
-			delete(g.added[s.k], word)
 			if schemas.Folds(g.schema, c) {
-				delete(g.added[s.k], schemas.FoldedIn(g.schema, word))
+				delete(g.added[s.k].others, schemas.FoldedIn(g.schema, word))
 			}
 			g.features = 0
 		}
@@ -239,8 +251,10 @@ const maxScans = 16
 // lookups, because indexing a long list costs far more than reading one row.
 func (g *Growth) lookUp(k int, text string) (x float64, known bool) {
 	c := &g.from.Columns[k]
-	if x, known = g.added[k][text]; known {
-		return x, true
+	if added := g.added[k]; added != nil {
+		if i := added.find(g.schema.Columns[k].Categories, text); i >= 0 {
+			return valueOf(c, i), true
+		}
 	}
 	if g.indexes[k] == nil {
 		if g.scans < maxScans && !schemas.Folds(g.from, c) {
@@ -249,7 +263,8 @@ func (g *Growth) lookUp(k int, text string) (x float64, known bool) {
 		}
 		g.indexes[k] = g.vocabularies.indexOf(g.from, c)
 	}
-	return g.indexes[k].find(c, text)
+	i := g.indexes[k].find(c.Categories, text)
+	return valueOf(c, i), i >= 0
 }
 
 func scan(c *schemas.Column, text string) (x float64, known bool) {
@@ -400,17 +415,21 @@ func (g *Growth) capacity(c *schemas.Column) int {
 // in a row.
 func (g *Growth) add(k int, word string) float64 {
 	c := g.edit(k)
-	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
+	at := len(c.Categories)
+	x := valueOf(c, at)
+	word = strings.Clone(word)
 	if g.added[k] == nil {
-		g.added[k] = map[string]float64{}
+		g.added[k] = &spellings{}
 		g.vocabularies.takeSpare(c)
 	}
 	if schemas.Folds(g.schema, c) {
 		word = strings.Join(strings.Fields(word), " ")
-		g.added[k][schemas.FoldedIn(g.schema, word)] = x
 	}
 	c.Categories = append(c.Categories, word)
-	g.added[k][word] = x
+	g.added[k].add(c.Categories, at, word)
+	if schemas.Folds(g.schema, c) {
+		g.added[k].add(c.Categories, at, schemas.FoldedIn(g.schema, word))
+	}
 	if c.Kind == schemas.ID {
 		c.Max = x
 		g.raiseHistories(c)
@@ -500,8 +519,7 @@ func (g *Growth) cover(k int, values []float64) {
 func (g *Growth) Rebase(
 	onto *schemas.Schema,
 ) (next *Growth, adopt func(schemas.Row) error, err error) {
-	if onto != g.from && (onto.Grow != g.from.Grow || onto.Label != g.from.Label ||
-		!slices.EqualFunc(onto.Columns, g.from.Columns, extends)) {
+	if onto != g.from && !succeeds(onto, g.from) {
 		return nil, nil, errors.New("the schema was changed concurrently")
 	}
 	next = g.vocabularies.growth(onto)
@@ -520,13 +538,27 @@ func (g *Growth) Rebase(
 }
 
 // Outdated reports whether the schema `later` has replaced one of g's initial categories with a
-// placeholder. `later` is a newer version of the schema that g started from. If the result is true,
-// the rows that g has read must be converted with Rebase, even if those rows added nothing to the
-// schema.
+// placeholder, or renumbered the items. `later` is a newer version of the schema that g started
+// from. If the result is true, the rows that g has read must be converted with Rebase, even if
+// those rows added nothing to the schema.
 func (g *Growth) Outdated(later *schemas.Schema) bool {
 	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
 		func(c, was schemas.Column) bool {
 			return schemas.StartsWith(c.Categories, was.Categories)
+		})
+}
+
+// succeeds reports whether s could be a later version of the schema `old`. A table's items may have
+// been renumbered, so their lists are not compared.
+func succeeds(s, old *schemas.Schema) bool {
+	items := schemas.ListsAllItems(s) && schemas.ListsAllItems(old)
+	return s.Grow == old.Grow && s.Label == old.Label &&
+		slices.EqualFunc(s.Columns, old.Columns, func(c, was schemas.Column) bool {
+			if items && schemas.HoldsItems(s, &c) {
+				c.Categories = was.Categories
+				c.Max = was.Max
+			}
+			return extends(c, was)
 		})
 }
 

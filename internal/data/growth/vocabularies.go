@@ -24,7 +24,7 @@ func (v *Vocabularies) indexOf(s *schemas.Schema, c *schemas.Column) *index {
 	how := spelling{kind: c.Kind, folds: schemas.Folds(s, c), foldsWidth: s.FoldWidth}
 	x := v.indexes[c.Name]
 	if x == nil || x.spelling != how || !x.agreesWith(c.Categories) {
-		x = &index{spelling: how, values: make(map[string]float64, len(c.Categories))}
+		x = &index{spelling: how}
 		if v.indexes == nil {
 			v.indexes = map[string]*index{}
 		}
@@ -58,19 +58,28 @@ func (v *Vocabularies) takeSpare(c *schemas.Column) {
 	}
 }
 
+// returnSpare undoes takeSpare, and discards the words that column c has gained since `was`.
+func (v *Vocabularies) returnSpare(c, was *schemas.Column) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if &c.Categories[0] == &was.Categories[0] && v.spare != nil && v.spare[c.Name] == nil {
+		v.spare[c.Name] = c.Categories[:len(was.Categories)]
+	}
+}
+
 // spelling holds the settings that determine an index's entries.
 type spelling struct {
 	kind              schemas.Kind
 	folds, foldsWidth bool
 }
 
-// index maps the words of a list to the numbers that represent them in a row. If the column ignores
-// case, it also has the folded words. It serves all earlier versions of its list too.
+// index finds the words of a list. If the column ignores case, it also has the folded words. It
+// serves all earlier versions of its list too.
 type index struct {
 	spelling spelling
 	words    []string     // guarded by Vocabularies.mu
-	mu       sync.RWMutex // guards values
-	values   map[string]float64
+	mu       sync.RWMutex // guards known
+	known    spellings
 }
 
 // agreesWith reports whether a list is an earlier or a later version of the indexed one.
@@ -85,23 +94,25 @@ func (x *index) extend(s *schemas.Schema, c *schemas.Column) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for i := len(x.words); i < len(c.Categories); i++ {
-		word := c.Categories[i]
+	list := c.Categories
+	x.known.own.reserve(list, len(list)-len(x.words))
+	for i := len(x.words); i < len(list); i++ {
+		if schemas.IsPlaceholder(list[i]) {
+			continue
+		}
 		if x.spelling.folds { // the first category wins if several differ only in case
-			folded := schemas.FoldedIn(s, word)
-			if _, taken := x.values[folded]; !taken {
-				x.values[folded] = valueOf(c, i)
+			if folded := schemas.FoldedIn(s, list[i]); x.known.find(list, folded) < 0 {
+				x.known.add(list, i, folded)
 			}
 		}
-		x.values[schemas.Composed(word)] = valueOf(c, i)
+		x.known.add(list, i, schemas.Composed(list[i]))
 	}
-	x.words = c.Categories
+	x.words = list
 }
 
-// find ignores the words that the list has gained since the version in column c.
-func (x *index) find(c *schemas.Column, text string) (value float64, known bool) {
+// find returns the position of a text in a version of the list, or -1.
+func (x *index) find(list []string, text string) int {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	value, known = x.values[text]
-	return value, known && value < valueOf(c, len(c.Categories))
+	return x.known.find(list, text)
 }

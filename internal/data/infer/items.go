@@ -64,7 +64,8 @@ func (p *profile) items() map[string]int {
 // listFrequentItems shortens a recommender's list to the most frequent items that fit in a job.
 func listFrequentItems(out *Draft, p *profile) {
 	label := out.Schema.LabelColumn()
-	all, counts := label.Categories, p.counts()
+	all := label.Categories
+	counts := p.counts()
 	listed := schemas.BestThatFit(nil, all, func(item string) int { return counts[item] })
 	if len(listed) == len(all) {
 		return

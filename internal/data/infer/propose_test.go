@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -32,6 +33,32 @@ func TestProposalsCountVisitors(t *testing.T) {
 	}
 	proposed, _ := ToPropose(table, &schemas.Schema{}, []string{"item"}, rows)
 	if want := []string{"guests", "mixed"}; !slices.Equal(proposed["item"], want) {
+		t.Errorf("proposed %v, want %v", proposed, want)
+	}
+}
+
+func TestProposalsReachBeyondAJobsList(t *testing.T) {
+	var items []string
+	for i := range schemas.MaxNames + 10 {
+		items = append(items, fmt.Sprint("SKU-", i))
+	}
+	items[7] = schemas.Placeholder(0)
+	withItems := func(items []string) *schemas.Schema {
+		return &schemas.Schema{Label: "item", Columns: []schemas.Column{
+			{Name: "item", Kind: schemas.ID, Shareable: true, Categories: items},
+			{Name: "customer", Kind: schemas.ID, Owner: true}}}
+	}
+	rows := func(each func(schemas.Row)) error {
+		for i := range items {
+			each(schemas.Row{float64(i + 1), 1})
+		}
+		for customer := range 20 {
+			each(schemas.Row{float64(len(items)), float64(customer)})
+		}
+		return nil
+	}
+	proposed, _ := ToPropose(withItems(items), withItems(items[:5]), []string{"item"}, rows)
+	if want := items[len(items)-1:]; !slices.Equal(proposed["item"], want) {
 		t.Errorf("proposed %v, want %v", proposed, want)
 	}
 }

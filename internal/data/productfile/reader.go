@@ -4,9 +4,12 @@
 package productfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -29,6 +32,9 @@ type Options struct {
 	// Variants combines the rows of one id. Without it, they must be equal.
 	Variants bool `json:"variants,omitempty"`
 	DryRun   bool `json:"dry_run,omitempty"`
+	// Unattended is true if nobody reads which columns were guessed. A guess must then not add an
+	// attribute to an existing catalogue, because the key may be misspelt.
+	Unattended bool `json:"-"`
 }
 
 // sampleRows is the number of rows from which the columns are guessed.
@@ -148,11 +154,31 @@ func (r *reader) guess() error {
 		err = errors.New("later rows have other keys for the id, the title or the availability; " +
 			"name these columns")
 	}
+	if err == nil && r.options.Unattended {
+		err = r.checkAttributes(next)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.options.Name, err)
 	}
 	r.roles = next
 	r.result.Columns = next.columns()
+	return nil
+}
+
+// checkAttributes returns an error if a guess would add an attribute to an existing catalogue.
+func (r *reader) checkAttributes(guessed *roles) error {
+	known := r.guesser.known
+	isFirst := r.options.Replace || len(known.Attributes) == 0 && !known.HasTitleColumn
+	if isFirst || r.options.Columns.Attributes != nil {
+		return nil
+	}
+	for _, a := range guessed.attributes {
+		if !slices.Contains(known.Attributes, a.name) {
+			return columnsError(fmt.Errorf("the catalogue has no attribute %s; it has %s",
+				schemas.Quoted(guessed.header[a.column]),
+				cmp.Or(strings.Join(known.Attributes, ", "), None)))
+		}
+	}
 	return nil
 }
 

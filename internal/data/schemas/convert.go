@@ -22,10 +22,16 @@ type Terms struct {
 	// column i uses for the source's category k. words[i] is nil if the column has no categories.
 	words [][]float64
 	same  []bool // whether values can be copied unchanged
+	// unlisted holds the positions of the source's ids that the target lacked. Retarget sets it.
+	unlisted map[int]map[string]int
 }
 
 // NewTerms returns the conversion from one schema to another.
-func NewTerms(from, to *Schema) *Terms {
+func NewTerms(from, to *Schema) *Terms { return Retarget(nil, from, to) }
+
+// Retarget is like NewTerms. If `earlier` converts the same source to a schema that has since
+// gained ids, it reads only those ids instead of both lists. `earlier` may be nil.
+func Retarget(earlier *Terms, from, to *Schema) *Terms {
 	t := &Terms{from: from, to: to, fromPlaces: from.places(), places: to.places(),
 		source: make([]int, len(to.Columns)), words: make([][]float64, len(to.Columns)),
 		same: make([]bool, len(to.Columns))}
@@ -33,7 +39,10 @@ func NewTerms(from, to *Schema) *Terms {
 		c := &to.Columns[i]
 		t.source[i] = -1
 		if k := from.column(c.Name); k >= 0 && c.Alike(&from.Columns[k]) {
-			t.source[i], t.words[i] = k, c.valuesOf(from.Columns[k].Categories)
+			t.source[i] = k
+			if !t.continueIDs(earlier, i) {
+				t.words[i] = c.valuesOf(from.Columns[k].Categories)
+			}
 			t.same[i] = c.same(&from.Columns[k]) && !to.passesText(c)
 			if from.Grow && Folds(from, &from.Columns[k]) && !t.same[i] {
 				c.respell(from, from.Columns[k].Categories, t.words[i])
@@ -52,6 +61,39 @@ func NewTerms(from, to *Schema) *Terms {
 		}
 	}
 	return t
+}
+
+// continueIDs derives the ids of target column i from an earlier conversion, if it can.
+func (t *Terms) continueIDs(earlier *Terms, i int) bool {
+	c := &t.to.Columns[i]
+	if earlier == nil || earlier.from != t.from || c.Kind != ID || i >= len(earlier.source) ||
+		earlier.source[i] != t.source[i] ||
+		!StartsWith(c.Categories, earlier.to.Columns[i].Categories) {
+		return false
+	}
+	unlisted := earlier.unlisted[i]
+	if unlisted == nil {
+		unlisted = map[string]int{}
+		for k, id := range earlier.words[i] {
+			if math.IsNaN(id) {
+				unlisted[Composed(t.from.Columns[t.source[i]].Categories[k])] = k
+			}
+		}
+	}
+	if t.unlisted == nil {
+		t.unlisted = map[int]map[string]int{}
+	}
+	t.unlisted[i] = unlisted
+	t.words[i] = earlier.words[i]
+	for at := len(earlier.to.Columns[i].Categories); at < len(c.Categories); at++ {
+		if k, found := unlisted[Composed(c.Categories[at])]; found {
+			if &t.words[i][0] == &earlier.words[i][0] {
+				t.words[i] = slices.Clone(t.words[i])
+			}
+			t.words[i][k] = float64(at + 1)
+		}
+	}
+	return true
 }
 
 // Confining returns a conversion that restricts rows to the categories and ranges of schema s. It
@@ -88,6 +130,7 @@ func (c *Column) Alike(other *Column) bool {
 // column. The number is NaN for any that the column does not list.
 func (c *Column) valuesOf(words []string) (values []float64) {
 	known := c.words()
+	values = slices.Grow(values, len(words))
 	for _, word := range words {
 		value, has := known[Composed(word)]
 		if !has {

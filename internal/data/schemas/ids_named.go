@@ -19,10 +19,23 @@ const MaxNames = 1 << 16
 // MaxListed returns the number of ids that column c of s may list. A growing table of events or
 // purchases lists every item in its rows. A job's schema never grows, so it has at most MaxNames.
 func MaxListed(s *Schema, c *Column) int {
-	if s.Grow && c.Name == s.Label && PurchaseHistory(s) != nil {
+	if c.Name == s.Label && growsItems(s) {
 		return MaxID
 	}
 	return MaxNames
+}
+
+func growsItems(s *Schema) bool { return s.Grow && PurchaseHistory(s) != nil }
+
+// ListsAllItems reports whether s, which may be nil, is the schema of a growing table of events or
+// purchases whose items have names.
+func ListsAllItems(s *Schema) bool {
+	return s != nil && growsItems(s) && len(s.LabelColumn().Categories) > 0
+}
+
+// HoldsItems reports whether c is the label of s, or a history of it.
+func HoldsItems(s *Schema, c *Column) bool {
+	return c.Name == s.Label || c.gathered() && c.Of == s.Label
 }
 
 // StartsWith reports whether a list begins with the given entries. It takes constant time if the

@@ -243,6 +243,12 @@ func ParseSchema(b []byte) (*Schema, error) {
 	if err := checkKeys(b); err != nil {
 		return nil, fmt.Errorf("parse schema: %w", err)
 	}
+	return Decode(b)
+}
+
+// Decode is like ParseSchema for the authenticated output of Schema.Encode. It skips the check of
+// the JSON keys, which is slow on a long list of items.
+func Decode(b []byte) (*Schema, error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	s := &Schema{}

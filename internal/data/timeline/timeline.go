@@ -43,10 +43,15 @@ func (x *Index[E]) Add(entity float64, e E) {
 		x.loading.add(entity, e)
 		return
 	}
-	if len(events) == cap(events) { // append would double the capacity
+	x.Events[entity] = appendTightly(events, e)
+}
+
+// appendTightly is like append, which would double the capacity of a short slice.
+func appendTightly[E any](events []E, e E) []E {
+	if len(events) == cap(events) {
 		events = append(make([]E, 0, len(events)+len(events)/4+2), events...)
 	}
-	x.Events[entity] = append(events, e)
+	return append(events, e)
 }
 
 // Delete removes those events of an entity, from the given position on, that `drop` selects. It

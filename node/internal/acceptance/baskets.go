@@ -132,7 +132,7 @@ func (e *Evaluator) measureBaskets(
 	if !e.TrainLocal || e.checkFit(m, rows) != nil {
 		need = 0
 	}
-	err = e.withLogMemory(ctx, need, func(ctx context.Context) (err error) {
+	err = e.withLogMemory(ctx, rows, need, func(ctx context.Context) (err error) {
 		found, err = e.validateBaskets(ctx, m, rows, b, need > 0)
 		return err
 	})
@@ -158,16 +158,17 @@ func (e *Evaluator) checkFit(m *model.Model, rows *examples.Reader) error {
 	if m.Problem() == schemas.Events {
 		need += 2 * bytesPerEvent * int64(sn.Count(store.Train)+sn.Count(store.Validation))
 	}
-	return e.Examples.CheckModel(need, 0)
+	return e.Examples.CheckModel(need+e.Examples.CatalogueExcess(), 0)
 }
 
 // withLogMemory runs a background task that holds a purchase log and `need` more bytes.
 func (e *Evaluator) withLogMemory(
-	ctx context.Context, need int64, do func(context.Context) error,
+	ctx context.Context, rows *examples.Reader, need int64, do func(context.Context) error,
 ) error {
 	e.Pauser(ctx)() // a round holds a log of its own
 	ctx, yield := context.WithCancelCause(ctx)
 	defer yield(nil)
+	need += e.Examples.LogBytes(rows.Snapshot())
 	freeMemory, err := e.Claim(ctx, need, func() { yield(errYielded) })
 	if err != nil {
 		return err
@@ -194,7 +195,7 @@ func (e *Evaluator) validateBaskets(
 		return found, context.Cause(ctx)
 	}
 	local := scorecard.LocalRecommender(log, served.Repeats)
-	local.Pause = served.Pause
+	local.Pause = e.Server.Pauser() // using `served` here would keep its memory during the fit
 	for i, s := range basketMetrics(local.Validate()).Slices() {
 		if s.Count() > 0 {
 			found.Slices()[i].Local = &s.Served

@@ -116,7 +116,7 @@ func (e *Evaluator) testBaskets(
 		return nil, nil, errors.New("the node has no rows from before the release to train a local " +
 			"model on; compare after the next release")
 	}
-	err = e.withLogMemory(ctx, fitBytes(m), func(ctx context.Context) error {
+	err = e.withLogMemory(ctx, rows, fitBytes(m), func(ctx context.Context) error {
 		log, err := rows.PurchasesSince(m.Schema, arrival, math.MaxInt64)
 		if err != nil {
 			return err
@@ -128,7 +128,7 @@ func (e *Evaluator) testBaskets(
 			return context.Cause(ctx)
 		}
 		alone := scorecard.LocalRecommender(log, federated.Repeats)
-		alone.Pause = federated.Pause
+		alone.Pause = e.Server.Pauser()
 		alone.Tune()
 		local = alone.TestUnseen(maxTestBaskets)
 		return nil

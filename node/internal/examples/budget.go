@@ -166,12 +166,18 @@ func formatShortage(enough, has int64) string {
 }
 
 // HistoryRows returns how many of a table's newest rows are used to look up customers' item
-// histories for predictions. 0 means all rows. The node's recommenders share this limit.
-func (b Budget) HistoryRows() int {
+// histories for predictions. 0 means all rows. The node's recommenders share this limit. It leaves
+// room for a second copy, which a round, an evaluation or the next release needs, and for
+// catalogues of the given size in bytes.
+func (b Budget) HistoryRows(catalogues int64) int {
 	if !b.Explicit {
 		return 0
 	}
-	return int(min(b.forRows()/2/holdingBytes, allRows))
+	// A new limit can reload the histories, so it moves in steps. The last two always remain.
+	const steps = 16
+	step := b.forRows() / steps
+	taken := min((catalogues+step/2)/step, steps-2) * step
+	return int(min((b.forRows()-taken)/2/holdingBytes, allRows))
 }
 
 // RecentPredictionBytes returns the memory limit for predictions that await feedback. 0 means no
@@ -192,6 +198,6 @@ func (b Budget) RequestBytes() int64 {
 	return b.forRows() / 4
 }
 
-// holdingBytes is the memory that schemas.Holdings needs per row, assuming about five rows per row
-// owner.
+// holdingBytes is the memory that schemas.Holdings or a basket.Log needs per row, assuming about
+// five rows per row owner.
 const holdingBytes = 40

@@ -47,6 +47,12 @@ func (p *Pool) CheckModel(bytes, held int64) error {
 	return p.budget.checkModel(bytes, held, served)
 }
 
+// CatalogueExcess returns the memory that catalogues take from the models' share. They first use a
+// quarter of the budget that lies outside that share.
+func (p *Pool) CatalogueExcess() int64 {
+	return max(p.CatalogueBytes()-(p.budget.Memory-programMemory)/4, 0)
+}
+
 // Fits reports whether models with the given total size in bytes fit in the budget.
 func (b Budget) Fits(models int64) bool { return !b.Explicit || models <= b.forModels() }
 
@@ -95,6 +101,7 @@ func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(
 	}
 	c := &claim{bytes, yield}
 	for !p.grant(c) {
+		p.askToYield()
 		select {
 		case <-p.freed:
 		case <-ctx.Done():
@@ -102,6 +109,35 @@ func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(
 		}
 	}
 	return func() { p.end(c) }, nil
+}
+
+// TryClaim is Claim for work that can be done later. It neither waits nor interrupts other work.
+// An amount that is not large needs no reservation.
+func (p *Pool) TryClaim(bytes int64, yield func()) (done func(), ok bool) {
+	if !p.budget.IsLarge(bytes) {
+		return func() {}, true
+	}
+	select {
+	case p.sem <- struct{}{}:
+		defer func() { <-p.sem }()
+	default:
+		return nil, false
+	}
+	c := &claim{bytes, yield}
+	if !p.grant(c) {
+		return nil, false
+	}
+	return func() { p.end(c) }, true
+}
+
+func (p *Pool) askToYield() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.claims {
+		if c.yield != nil {
+			c.yield()
+		}
+	}
 }
 
 // grant makes a memory reservation if it is possible now, and reports whether it did.
@@ -114,11 +150,6 @@ func (p *Pool) grant(c *claim) bool {
 	defer p.mu.Unlock()
 	b, all := p.budget, p.modelBytes()+c.bytes
 	if len(p.claims) > 0 && (!b.Fits(all) || b.rowsBeside(all) < b.forRows()) {
-		for _, other := range p.claims {
-			if other.yield != nil {
-				other.yield()
-			}
-		}
 		return false
 	}
 	p.claims = append(p.claims, c)

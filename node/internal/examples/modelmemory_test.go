@@ -54,3 +54,27 @@ func TestRowsMakeRoomForModels(t *testing.T) {
 		}
 	}
 }
+
+func TestALargeLogTakesTurnsWithRounds(t *testing.T) {
+	p := NewPool(Budget{Memory: 512 * mib, Explicit: true})
+	endRound, _ := p.Claim(t.Context(), 40*mib, func() { t.Error("the round was interrupted") })
+	if _, ok := p.TryClaim(80*mib, nil); ok {
+		t.Error("a large log was admitted beside a round")
+	}
+	if _, ok := p.TryClaim(mib, nil); !ok {
+		t.Error("a small log was refused")
+	}
+	endRound()
+	yielded := make(chan bool, 2)
+	done, ok := p.TryClaim(80*mib, func() { yielded <- true })
+	if !ok {
+		t.Fatal("an idle pool refused a log")
+	}
+	go func() {
+		<-yielded
+		done()
+	}()
+	if _, err := p.Claim(t.Context(), 40*mib, nil); err != nil {
+		t.Error(err)
+	}
+}

@@ -21,6 +21,8 @@ type Pool struct {
 	Backlog *embedding.Worker
 	// Histories holds the indexes for history features. The prediction server shares them.
 	Histories *historycache.Cache
+	// CatalogueBytes returns the memory of the node's catalogues. By default it returns 0.
+	CatalogueBytes func() int64
 
 	budget         Budget
 	lastConversion memo.Last[[2]*schemas.Schema, conversion]
@@ -69,11 +71,15 @@ type tableCache struct {
 func NewPool(b Budget) *Pool {
 	return &Pool{budget: b, caches: map[*store.Store]*tableCache{}, served: map[string]int64{},
 		sem: make(chan struct{}, 1), freed: make(chan struct{}, 1),
-		Histories: &historycache.Cache{MaxBytes: b.forHistories()}}
+		Histories:      &historycache.Cache{MaxBytes: b.forHistories()},
+		CatalogueBytes: func() int64 { return 0 }}
 }
 
 // Budget returns the pool's budget.
 func (p *Pool) Budget() Budget { return p.budget }
+
+// HistoryRows is Budget.HistoryRows for the node's current catalogues.
+func (p *Pool) HistoryRows() int { return p.budget.HistoryRows(p.CatalogueBytes()) }
 
 // Bytes returns the total size of the cached examples.
 func (p *Pool) Bytes() (bytes int64) {

@@ -24,7 +24,7 @@ func (r *Reader) PurchasesSince(model *schemas.Schema, after Mark, until int64) 
 		return nil, &ReadError{errors.New("the table's schema has no history of purchases")}
 	}
 	limit := r.rowLimit(store.Train)
-	if rows := r.pool.budget.HistoryRows(); rows > 0 {
+	if rows := r.pool.HistoryRows(); rows > 0 {
 		limit = min(limit, rows)
 	}
 	s, err := r.newest(filter{part: trainAndValidation, from: earliest, until: until, raw: true}, limit)
@@ -46,6 +46,15 @@ func (r *Reader) PurchasesSince(model *schemas.Schema, after Mark, until int64) 
 	}
 	log.Load(s.n, func() { err = Stored{s}.Each(r.Err, add) })
 	return log, err
+}
+
+// LogBytes returns about how much memory Reader.Purchases needs for a snapshot.
+func (p *Pool) LogBytes(sn *store.Snapshot) int64 {
+	rows := sn.Count(store.Train) + sn.Count(store.Validation)
+	if limit := p.HistoryRows(); limit > 0 {
+		rows = min(rows, limit)
+	}
+	return int64(rows) * holdingBytes
 }
 
 // MaxEvaluated returns the maximum number of examples that an evaluation may report.

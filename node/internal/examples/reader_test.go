@@ -405,12 +405,12 @@ func TestBudget(t *testing.T) {
 	}
 	b, _ := NewBudget("48MiB", 100)
 	table := sales(t, 150, 100)
-	if cuts := b.DescribeLimits(table, b.HistoryRows()); len(cuts) != 1 ||
+	if cuts := b.DescribeLimits(table, b.HistoryRows(0)); len(cuts) != 1 ||
 		!strings.Contains(cuts[0],
 			"the newest 100 of the 150 training rows of sales; the limit is set by round_rows") {
 		t.Errorf("cuts: %q", cuts)
 	}
-	if cuts := b.DescribeLimits(purchases(t, 240, 0), b.HistoryRows()); cuts != nil {
+	if cuts := b.DescribeLimits(purchases(t, 240, 0), b.HistoryRows(0)); cuts != nil {
 		t.Errorf("a recommender's cuts: %q", cuts)
 	}
 	check(t, NewPool(b).CheckModel(11<<20, 0))

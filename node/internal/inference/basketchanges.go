@@ -159,6 +159,9 @@ func (c changes) apply(mu *sync.Mutex, pause func() error) (err error) {
 			p.change(r.schema, r.row, 1)
 		}
 	}
+	if len(c.blocks) > 0 {
+		p.settle()
+	}
 	p.hold(c.to)
 	return nil
 }
@@ -195,7 +198,9 @@ func (c changes) applyBlock(
 				change(c.to, now.Row(i), 1)
 			}
 		}
-		c.index.settle()
+		if c.index.Log.WorthSettling() {
+			c.index.settle()
+		}
 		mu.Unlock()
 		err = pause()
 	}

@@ -212,6 +212,11 @@ func (p *purchases) change(own *schemas.Schema, row schemas.Row, sign int) bool 
 	return p.Log.Len() != before
 }
 
+// suits reports whether loading with the given row limit would have read the same rows.
+func (p *purchases) suits(limit int) bool {
+	return limit == p.limit || p.tunedOn < min(limit, p.limit)
+}
+
 // outgrown reports whether the index should be loaded again, because many rows were added. Loading
 // chooses new weights, and applies the row limit.
 func (p *purchases) outgrown() bool { return p.Log.Len() > p.tunedOn*5/4+1000 }

@@ -101,7 +101,7 @@ func (h *histories) update(pause func() error) {
 // not wait. It reports whether `old` was replaced by another meanwhile.
 func (h *histories) rebuild(old *purchases, pause func() error) (overtaken bool) {
 	p := newPurchases(h.baskets, old.Local)
-	err := p.load(old.table, old.limit, pause)
+	err := p.load(old.table, h.maxRows(), pause)
 	h.updating.Lock()
 	defer h.updating.Unlock()
 	if overtaken = h.followable() != old; overtaken || err != nil || h.catchUp(p, pause) != nil {
@@ -146,7 +146,7 @@ func (h *histories) followable() *purchases {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.purchases
-	if err != nil || p == nil || p.table != table || p.limit != h.maxRows() || p.Local != local ||
+	if err != nil || p == nil || p.table != table || !p.suits(h.maxRows()) || p.Local != local ||
 		p.snapshot == nil || p.snapshot.Err() != nil && p.snapshot.Revision() != table.Revision() {
 		return nil
 	}

@@ -109,6 +109,14 @@ func (s *Server) SettleCatalogue(table *store.Store) {
 			h.mu.Unlock()
 		}
 	}
+	if !s.readHistoryRows() {
+		return
+	}
+	for _, m := range s.models() {
+		if m.histories != nil {
+			_ = m.histories.refresh() // the next request reports any error
+		}
+	}
 }
 
 // titlesOutput is the name of the output, and of the parameter that requests it.

@@ -43,7 +43,7 @@ func TestRequestsFilterByTheCatalogue(t *testing.T) {
 	s.post("catalogue", `[{"item":"i13","available":false},{"item":"i23","brand":"b1"},
 		{"item":"new","category":"k3"}]`)
 	s.wantOnly(k3, "i3 new")
-	s.post("catalogue", `{"item":"i3","colour":"red"}`)
+	s.post("catalogue?attributes=colour", `{"item":"i3","colour":"red"}`)
 	s.restart()
 	s.wantOnly(k3, "i3 new")
 	q := scoring.Request{Model: describedScoring(t, s.Server).Personal, Items: 5,
@@ -136,5 +136,51 @@ func TestBaselinePredictionsStayOutOfTheModelsStatistics(t *testing.T) {
 		if got := s.Servings()[0]; (got.Requests == 0) != baseline || got.Examples != 0 {
 			t.Errorf("baseline %t: got %+v", baseline, got)
 		}
+	}
+}
+
+func TestAMisspeltKeyDoesNotBecomeAnAttribute(t *testing.T) {
+	s := newCatalogueShop(t)
+	w := ask(s.handler(), "POST", "/v2/tables/sales/catalogue",
+		`{"item":"i3","brnad":"b1","category":"k4"}`, s.token.show)
+	if body := w.Body.String(); w.Code != 400 || !strings.Contains(body, "brnad") ||
+		!strings.Contains(body, "it has brand, category") {
+		t.Errorf("got %d %s", w.Code, body)
+	}
+	s.wantOnly(`"only":"category=k3","not":"brand=b1"`, "i13 i23 i3")
+}
+
+func TestALargerCatalogueLowersTheRowLimit(t *testing.T) {
+	s := newCatalogueShop(t)
+	limit := 1_000_000
+	s.deps.HistoryRows = func() int { return limit }
+	s.Swap(s.model, 2, [32]byte{})
+	all := s.histories().purchases
+	limit /= 2
+	s.post("catalogue", `{"item":"new1"}`)
+	if s.histories().purchases != all {
+		t.Error("a limit that cuts no rows has reloaded them")
+	}
+	limit = all.Log.Len() / 2
+	s.post("catalogue", `{"item":"new2"}`)
+	if got := s.histories().purchases.Log.Len(); got != limit {
+		t.Errorf("the index has %d rows, want %d", got, limit)
+	}
+}
+
+func TestTheRowLimitAllowsForTheCatalogueAfterARestart(t *testing.T) {
+	s := newCatalogueShop(t)
+	s.must(s.deps.Tables.Close())
+	s.open()
+	const limit = 100
+	s.deps.HistoryRows = func() int {
+		if s.deps.Tables.CatalogueBytes() > 0 {
+			return limit
+		}
+		return 2 * limit
+	}
+	s.Swap(s.model, 1, [32]byte{})
+	if got := s.histories().purchases.Log.Len(); got != limit {
+		t.Errorf("the index has %d rows, want %d", got, limit)
 	}
 }

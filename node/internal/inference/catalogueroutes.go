@@ -135,6 +135,7 @@ func productOptions(query string, body []byte) (o productfile.Options, err error
 		o.Columns.Attributes = strings.Split(attributes, ",")
 	}
 	o.Name = "body"
+	o.Unattended = true
 	if o.Format, o.CSV, err = readers.Configure(format); err != nil {
 		return o, fmt.Errorf("query: %w", err)
 	}

@@ -51,10 +51,10 @@ type Deps struct {
 	NeedKeys bool
 	// Shares splits the rows that clients send. The zero value means the table's default.
 	Shares store.Shares
-	// HistoryRows limits how many of a table's newest rows the server loads to look up each
+	// HistoryRows returns how many of a table's newest rows the server loads to look up each
 	// customer's past items for recommender models. The limit is divided equally among all
-	// recommenders. 0 means all rows.
-	HistoryRows int
+	// recommenders, and may depend on the catalogues. 0 or a nil function means all rows.
+	HistoryRows func() int
 	// Histories holds the indexes for history features. If it is nil, the server keeps its own.
 	Histories *historycache.Cache
 	// Recorder writes the prediction logs of the tables. If it is nil, nothing is logged.

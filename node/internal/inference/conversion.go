@@ -23,7 +23,8 @@ func (l *conversionCache) between(from, to *schemas.Schema) *schemas.Terms {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.from != from || l.to != to {
-		l.from, l.to, l.terms = from, to, schemas.NewTerms(from, to)
+		l.from, l.to = from, to
+		l.terms = schemas.Retarget(l.terms, from, to)
 		if !l.terms.Related() {
 			l.terms = nil
 		}

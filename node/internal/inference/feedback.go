@@ -115,7 +115,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
-	growth := growth.New(own)
+	growth := table.NewGrowth(own)
 	sent, err := newInputRestorer(growth, p)
 	if err != nil {
 		return nil, err

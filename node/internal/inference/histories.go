@@ -63,6 +63,7 @@ func (m *maintenance) wake() {
 type tableLock struct {
 	sync.RWMutex
 	// parsing is held until a posted batch is queued, so that only one batch at a time is parsed.
+	// That bounds their memory, and lets each append to the table's list of items without a copy.
 	parsing sync.Mutex
 	writers atomic.Int32
 	imports atomic.Int32 // number of calls of Server.Import in progress
@@ -99,6 +100,7 @@ func (s *Server) newHistories(m *model.Model) *histories {
 		}
 	}
 	s.recommenders.Store(int64(len(others) + 1))
+	s.readHistoryRows()
 	h := &histories{schema: m.Schema, deps: &s.deps, lock: s.tableLockOf(m.Schema),
 		maxRows: s.HistoryRows, maintenance: &s.maintenance}
 	if m.Problem().UsesLog() {
@@ -116,7 +118,16 @@ func (s *Server) newHistories(m *model.Model) *histories {
 // customers' past items. 0 means all rows.
 func (s *Server) HistoryRows() int {
 	n := max(int(s.recommenders.Load()), 1)
-	return (s.deps.HistoryRows + n - 1) / n
+	return (int(s.historyRows.Load()) + n - 1) / n
+}
+
+// readHistoryRows caches Deps.HistoryRows for requests, and reports whether it has changed.
+func (s *Server) readHistoryRows() (changed bool) {
+	if s.deps.HistoryRows == nil {
+		return false
+	}
+	rows := int64(s.deps.HistoryRows())
+	return s.historyRows.Swap(rows) != rows
 }
 
 // fresh reports whether the customer histories in memory are up to date with the table. It ignores
@@ -129,7 +140,9 @@ func (h *histories) fresh() bool {
 	defer h.mu.Unlock()
 	p, revision := h.purchases, h.revision
 	switch {
-	case err != nil || !h.loaded() || h.table != table || h.limit != h.maxRows():
+	case err != nil || !h.loaded() || h.table != table:
+		return false
+	case p == nil && h.limit != h.maxRows(), p != nil && !p.suits(h.maxRows()):
 		return false
 	case p != nil && (p.Local != local || p.outgrown() && !h.maintenance.running.Load()):
 		return false

@@ -74,7 +74,7 @@ func TestRememberedPredictionsKeepNoWeights(t *testing.T) {
 
 func TestRecommendersShareTheirHistoryRows(t *testing.T) {
 	s := shopServer(t)
-	s.deps.HistoryRows = 1000
+	s.deps.HistoryRows = func() int { return 1000 }
 	m, _ := s.Model("toy")
 	second := *m
 	second.Name = "second"

@@ -225,6 +225,13 @@ func idsIn(values []float64) any {
 // label may be a new class or lie outside the current range.
 func (a *inputRestorer) withLabel(row schemas.Row, v any) (schemas.Row, error) {
 	own := a.growth.Schema()
+	// WithLabel would search the whole list of items, whereas the growth has an index.
+	if name, is := v.(string); is && schemas.ListsAllItems(own) {
+		labelled := slices.Clone(row)
+		if a.growth.Set(labelled, own.Label, name) == nil && own.Check(labelled) == nil {
+			return labelled, nil
+		}
+	}
 	labelled, err := own.WithLabel(row, v)
 	if err == nil || !own.Grow || v == nil {
 		return labelled, err

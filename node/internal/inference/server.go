@@ -66,6 +66,7 @@ type Server struct {
 	// recommenders is the number of served recommender models. The row limit Deps.HistoryRows is
 	// divided among them.
 	recommenders atomic.Int64
+	historyRows  atomic.Int64 // see readHistoryRows
 	maintenance  maintenance
 
 	mu      sync.Mutex // guards `skipped`, and serialises updates of `current`
@@ -142,6 +143,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s.bodies, s.batches = newMemoryLimiters(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})
 	s.maintenance.due = make(chan struct{}, 1)
+	s.readHistoryRows()
 	if cfg.HTTP == "" {
 		// No port is open, so requests can arrive only through Handler, which adds the token
 		// itself. The token therefore does not need to be secret.

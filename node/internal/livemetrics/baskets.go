@@ -42,6 +42,21 @@ func (t basketTotals) plus(o basketTotals) basketTotals {
 
 func (t basketTotals) metrics() *metricfmt.Baskets { return metricfmt.BasketsOf(t.Count, t.Sums) }
 
+// claimLog reserves the memory to evaluate a model on its log, if it has one. A large log thus
+// takes turns with rounds. It must not wait, because a caller of Flush holds a reservation.
+func (w *Monitor) claimLog(name string) (done func(), ok bool) {
+	pool := w.Evaluator.Examples
+	var bytes int64
+	if m := w.served(name); m != nil && m.Problem().UsesLog() {
+		if table := w.Evaluator.TableOf(m); table != nil {
+			sn := table.Snapshot()
+			defer sn.Close()
+			bytes = pool.LogBytes(sn)
+		}
+	}
+	return pool.TryClaim(bytes, *w.interrupt.Load())
+}
+
 // measureBaskets is scorer.measure for a basket recommender. Each basket or event is one outcome.
 // A basket that began before the position `after` is skipped, so none is counted twice.
 func (g *scorer) measureBaskets(

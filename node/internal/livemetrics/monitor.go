@@ -208,6 +208,13 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 		return
 	}
 	changed := l.rows != rows || !l.day.Equal(today)
+	if changed {
+		done, ok := w.claimLog(name)
+		if !ok {
+			return
+		}
+		defer done()
+	}
 	requested := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
 	if !changed && !requested {
 		return

@@ -106,6 +106,7 @@ func (tx *Tx) nextState() (*State, error) {
 	if err := tx.recount(); err != nil {
 		return nil, err
 	}
+	tx.dropUnusedNumberingMark()
 	base := tx.base.state
 	if len(tx.written) > 0 && tx.findValue(shapeName(tx.shape.ID)) == nil {
 		if err := tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded); err != nil {

@@ -290,13 +290,15 @@ func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	expected := *before
 	expected.Columns = slices.Clone(before.Columns)
 	for k := range after.Columns {
-		was, c := &expected.Columns[k], &after.Columns[k]
+		was := &expected.Columns[k]
+		c := &after.Columns[k]
 		if !schemas.StartsWith(c.Categories, was.Categories) {
 			return nil, false
 		}
 		if n := len(was.Categories); n < len(c.Categories) || c.Min != was.Min || c.Max != was.Max {
 			grown = append(grown, columnDelta{k, c.Categories[n:], c.Min, c.Max, c.LongTail})
-			was.Min, was.Max, was.LongTail = c.Min, c.Max, c.LongTail
+			was.Min, was.Max = c.Min, c.Max
+			was.LongTail = c.LongTail
 		}
 		was.Categories = c.Categories
 	}
@@ -304,14 +306,16 @@ func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 }
 
 // grownBy returns a copy of the schema `before`, with the added categories and changed ranges from
-// `grown` applied.
+// `grown` applied. It appends in place, so that a replay does not copy a list for each record. No
+// writer is active during a replay.
 func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 	after := *before
 	after.Columns = slices.Clone(before.Columns)
 	for _, d := range grown {
 		c := &after.Columns[d.At]
-		c.Categories = append(slices.Clip(c.Categories), d.Words...)
-		c.Min, c.Max, c.LongTail = d.Min, d.Max, d.LongTail
+		c.Categories = append(c.Categories, d.Words...)
+		c.Min, c.Max = d.Min, d.Max
+		c.LongTail = d.LongTail
 	}
 	return &after
 }

@@ -109,7 +109,7 @@ func (db *DB) loadSchema(btx *bbolt.Tx, st *State) error {
 		return usererr.WithKind(fmt.Errorf("schema: %w: the schema is damaged, or was encrypted with "+
 			"keys other than those in the node's directory", err), ErrDamaged)
 	}
-	if st.Schema, err = schemas.ParseSchema(b); err != nil {
+	if st.Schema, err = schemas.Decode(b); err != nil {
 		return err
 	}
 	st.Shape = ShapeOf(st.Schema)

@@ -34,7 +34,7 @@ type damagedFile struct {
 type span struct{ at, n int64 }
 
 // maxSpan is the maximum number of bytes that the scan of a damaged file reads at once. It guards
-// against corrupt length fields. No blob is larger than this.
+// against corrupt length fields. No blob is larger than this, but a schema may be.
 const maxSpan = 64 << 20
 
 // scanResult holds the records found by scanning the pages of a damaged file.
@@ -69,7 +69,14 @@ func openDamagedFile(path string, box *seal.Box, keys *keyFile) (_ *damagedFile,
 
 // read returns the bytes in the span s, or nil if s is out of range or cannot be read.
 func (w *damagedFile) read(s span) []byte {
-	if s.at < 0 || s.n > maxSpan || s.at+s.n > w.size {
+	if s.n > maxSpan {
+		return nil
+	}
+	return w.readAnyLength(s)
+}
+
+func (w *damagedFile) readAnyLength(s span) []byte {
+	if s.at < 0 || s.at+s.n > w.size {
 		return nil
 	}
 	b := make([]byte, s.n)
@@ -156,7 +163,7 @@ func (r *scanResult) state() *State {
 	slices.SortStableFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 	st.values = slices.CompactFunc(st.values, func(a, b *value) bool { return a.name == b.name })
 	st.sort()
-	if schema, err := schemas.ParseSchema(r.schema); err == nil {
+	if schema, err := schemas.Decode(r.schema); err == nil {
 		st.Schema, st.Shape = schema, ShapeOf(schema)
 	}
 	return st
@@ -336,10 +343,11 @@ func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 			return isLayout(text)
 		}
 		return false
-	case value.n < seal.Overhead || value.n > maxValue:
+	// A schema lists all of the table's items, so its size has no limit.
+	case value.n < seal.Overhead || value.n > maxValue && !bytes.Equal(key, metaSchema):
 		return false
 	}
-	sealed := s.read(value)
+	sealed := s.readAnyLength(value)
 	switch len(key) {
 	case len(metaRoot):
 		return s.takeRoot(sealed, flipped)

@@ -349,7 +349,7 @@ func (s *Salvaged) replay() error {
 // schema is outdated and does not match the stored rows. Otherwise it saves the schema's row
 // layout, in case the saved copy was lost. tx must be a transaction of s.DB.
 func (tx *Tx) AdoptSchema(s *Salvaged) error {
-	if s.live == nil && tx.outgrowsSchema() {
+	if s.live == nil && (tx.lacksNumberingMark() || tx.outgrowsSchema()) {
 		return errEarlierSchema
 	}
 	if tx.shape == nil || len(tx.Blocks()) == 0 {

@@ -126,3 +126,56 @@ func TestSalvageReportsLostEntries(t *testing.T) {
 		t.Errorf("the new file stays: %v", err)
 	}
 }
+
+func TestRebuildNoticesASchemaFromBeforeRenumbering(t *testing.T) {
+	db := openTestDB(t, t.TempDir())
+	withItems := func(items ...string) *schemas.Schema {
+		s := &schemas.Schema{Name: "s", Unit: "row", Label: "item", Grow: true,
+			Columns: []schemas.Column{{Name: "x", Kind: schemas.Boolean},
+				{Name: "item", Kind: schemas.ID, Categories: items}}}
+		s.Complete()
+		return s
+	}
+	adopt := func(s *schemas.Schema) error {
+		tx, err := db.Edit(t.Context())
+		must(t, err)
+		defer tx.Abort()
+		tx.UseSchema(s)
+		return tx.AdoptSchema(&Salvaged{})
+	}
+	renumber := func(tx *Tx) error {
+		mark, err := tx.MarkNumbering()
+		tx.SetSchema(withItems("a", "c", mark))
+		return err
+	}
+	must(t, commitEdit(t, db, renumber))
+	first := db.State().Schema
+	must(t, commitEdit(t, db, renumber))
+	must(t, adopt(db.State().Schema))
+	for _, old := range []*schemas.Schema{withItems("a", "b", "c"), first} {
+		if err := adopt(old); !errors.Is(err, errEarlierSchema) {
+			t.Errorf("%q: %v", old.LabelColumn().Categories, err)
+		}
+	}
+	setSchema(t, db, withItems("x", "y"))
+	must(t, adopt(db.State().Schema))
+}
+
+func TestSalvageReadsALongListOfItems(t *testing.T) {
+	tier.Scale.Require(t)
+	db := openTestDB(t, t.TempDir())
+	s := nodetest.Schema(t)
+	for i := range s.Columns[2].Categories {
+		s.Columns[2].Categories[i] += string(bytes.Repeat([]byte("x"), maxSpan/3+1))
+	}
+	setSchema(t, db, s)
+	dir := copyFiles(t, filepath.Dir(db.path))
+	keys, err := openKeyFile(filepath.Join(dir, KeysFileName), db.box)
+	must(t, err)
+	w, err := openDamagedFile(filepath.Join(dir, FileName), db.box, keys)
+	must(t, err)
+	defer w.f.Close()
+	if _, st, _ := w.salvage(); st == nil || st.Schema == nil {
+		t.Error("the schema was not recovered")
+	}
+}

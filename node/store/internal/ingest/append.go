@@ -84,6 +84,7 @@ func (im *Importer) QueueAppend(
 			ErrNotImported)
 	}
 	b := &batchWriter{history: &im.batchHistory, src: &src, token: token}
+	defer b.discardUnusedWords()
 	if err := b.read(ctx, r, im); err != nil {
 		return func() (Appended, error) { return fail(err) }
 	}
@@ -170,7 +171,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	im.watchZones(b.src)
 	b.src.CSV.Review, b.src.CSV.Batch = im.batchValidator(), true
 	in, limit := NewInput(ctx, r, b.src), min(maxBatchRows, max(maxBatchValues/schema.Values(), 1))
-	b.growth = growth.NewShared(schema, &im.vocabularies)
+	b.growth = im.NewGrowth(schema)
 	owners := im.table.NewGroupOwners(b.growth.Schema())
 	defer owners.Close()
 	b.Skipped, err = im.readRows(in, b.growth,
@@ -197,6 +198,14 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 		return noRows(schema, b.src.Name, b.Skipped)
 	}
 	return err
+}
+
+// discardUnusedWords frees the words that the batch has parsed but not stored, unless
+// destroyBlocked still needs them.
+func (b *batchWriter) discardUnusedWords() {
+	if b.growth != nil && len(b.blocked) == 0 {
+		growth.Discard(b.growth)
+	}
 }
 
 // importName returns the name of the batch's import.

@@ -34,11 +34,16 @@ type Importer struct {
 	hashed       hashedCounts
 	batchHistory batchHistory
 	timeSample   atomic.Pointer[timeSample]
-	vocabularies growth.Vocabularies // shared by all batches
+	vocabularies growth.Vocabularies // shared by all writers
 }
 
 // New returns an Importer for a table. `served` is an optional callback that returns the schemas of
 // the releases that the node serves. A new table takes its time zone from those schemas.
 func New(t *table.Table, served func() []*schemas.Schema) *Importer {
 	return &Importer{table: t, served: served}
+}
+
+// NewGrowth returns a Growth that shares the index of the table's vocabulary.
+func (im *Importer) NewGrowth(s *schemas.Schema) *growth.Growth {
+	return growth.NewShared(s, &im.vocabularies)
 }

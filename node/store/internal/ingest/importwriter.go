@@ -70,7 +70,7 @@ func (im *Importer) beginImport(src *Source) (*fileWriter, error) {
 	}
 	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, part: engine.OnlyPart(shares),
 		origin: engine.NewOrigin(src.source()), baseSchema: tx.Schema(),
-		growth: growth.New(tx.Schema())}
+		growth: im.NewGrowth(tx.Schema())}
 	s := f.growth.Schema()
 	tx.UseSchema(s)
 	f.gate = tx.NewGate(src.source())

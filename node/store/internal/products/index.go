@@ -21,6 +21,13 @@ func (c *Catalogue) Use(f func(index *catalogue.Index, version uint64) error) er
 	return f(c.index, c.version)
 }
 
+// Bytes returns about how much memory the index occupies. It is 0 until the first call of Use.
+func (c *Catalogue) Bytes() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.index.Bytes()
+}
+
 // lockIfCurrent acquires c.mu if the index has all acknowledged changes.
 func (c *Catalogue) lockIfCurrent() bool {
 	c.mu.Lock()

@@ -20,17 +20,30 @@ func (c *Catalogue) ChangeUnavailable(
 			return nil, err
 		}
 	}
-	list := &unavailable.List{Items: []string{}}
+	ids, err := c.unavailableIDs()
+	slices.Sort(ids)
+	return &unavailable.List{Items: ids}, err
+}
+
+// unavailableIDs reads the stored products only if no recommender has loaded the index.
+func (c *Catalogue) unavailableIDs() ([]string, error) {
+	if _, err := c.schema(); err != nil {
+		return nil, err
+	}
+	if c.lockIfCurrent() {
+		defer c.mu.Unlock()
+		return c.index.UnavailableIDs(), nil
+	}
+	ids := []string{}
 	err := c.read(func(s *stored) error {
 		return s.scan(func(e entry) error {
 			if _, unavailable := e.state(); unavailable {
-				list.Items = append(list.Items, string(e.id))
+				ids = append(ids, string(e.id))
 			}
 			return nil
 		})
 	})
-	slices.Sort(list.Items)
-	return list, err
+	return ids, err
 }
 
 func (c *Catalogue) mark(ctx context.Context, change unavailable.Change) error {

@@ -50,7 +50,8 @@ type Expiry struct {
 }
 
 // Expire hides, unhides and destroys rows according to their age. If one table fails, it continues
-// with the other tables. Calls must not overlap.
+// with the other tables. Calls must not overlap. If it may destroy rows, it also frees the places
+// of removed items, even in a table without a retention period.
 //
 // `last` is the result of the previous call, and lets Expire skip unchanged tables. `exists`
 // reports whether the node has a table with the given name.
@@ -76,6 +77,11 @@ func (n Node) Expire(
 		if err := cmp.Or(e.run(ctx, last), e.expirePredictions(ctx)); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("expire rows of table %s: %w", name, err))
 			e.Why, e.revision, e.oldest = err.Error(), 0, forget.Never
+		}
+		if how.Destroy || how.Confirm {
+			if err := t.ReclaimItems(ctx); err != nil {
+				failed = errors.Join(failed, fmt.Errorf("renumber the items of %s: %w", name, err))
+			}
 		}
 		if e.hold != (forget.Hold{}) {
 			state.Holds[name] = e.hold
