@@ -21,7 +21,10 @@ WORDS = """Words choose cases and systems. Without a word of one kind, all of th
 cases:
   job, job100, job20
                   a whole job on Fashion-MNIST: without a limit, and on a shared link of 100 and
-                  20 Mbit/s; jobs means all three. They need $CHOIR_DATA/fashion-mnist.
+                  20 Mbit/s. It needs $CHOIR_DATA/fashion-mnist.
+  builtin         the same job without a limit, in which choir's nodes train without Python
+  masked          the same job with secure aggregation: choir's masks, and Flower's SecAgg+
+  jobs            all five
   1m, 25m, 10k    rounds of 10, 3 and 10 clients with so many parameters; speed means all three
   server, client  kill -9 in the middle of a round; faults means both
   4x50000         rounds of 4 clients with 50,000 parameters, without a goal
@@ -43,10 +46,13 @@ class Case:
     parameters: int
     victim: str = ""  # the role that is killed; a case without one measures rounds
     learns: bool = False  # the clients train a network, and the whole job is timed
+    built_in: bool = False  # choir's nodes train by themselves, and the peers run the NumPy trainer
+    masked: bool = False  # the server sees only the sum of the updates
     megabits: int = 0  # per second, of the link that all clients share; 0 means no limit
     time_goal: float | None = None  # the most that our round or job may be of the fastest peer's
     memory_goal: float | None = None  # the same for the server's peak memory
     fastest: tuple[str, ...] = ("flower-old", "nvflare")
+    peers: tuple[str, ...] = ("flower", "flower-old", "nvflare")  # those that can run the case
 
     @property
     def group(self) -> str:
@@ -57,10 +63,12 @@ CASES = (
     Case("job", 5, 199_210, learns=True, time_goal=1.0),
     Case("job100", 5, 199_210, learns=True, megabits=100, time_goal=0.55),
     Case("job20", 5, 199_210, learns=True, megabits=20, time_goal=0.18),
+    Case("builtin", 5, 199_210, learns=True, built_in=True, time_goal=0.5, fastest=("flower-old",)),
+    Case("masked", 5, 199_210, learns=True, masked=True, time_goal=0.5, fastest=("flower",), peers=("flower",)),
     Case("1m", 10, 1_000_000, time_goal=0.9 if HAS_SHA else 1.0, memory_goal=0.34),
     Case("25m", 3, 25_000_000, time_goal=0.6, memory_goal=0.21),
     Case("10k", 10, 10_000, fastest=("flower-old",)),
-    Case("server", 3, 10_000, victim="server"),
+    Case("server", 3, 10_000, victim="server", peers=SYSTEMS[1:]),
     Case("client", 3, 10_000, victim="n3"),
 )
 
@@ -85,12 +93,11 @@ def choose(words: list[str]) -> dict[Case, list[str]]:
         wanted = set(named or SYSTEMS)
         if "fastest" in named:
             wanted |= {"choir", *case.fastest}
-        if case.victim != "server":
-            wanted.discard("flower-apart")
+        wanted &= {"choir", *case.peers}
         if wanted:
             chosen[case] = [system for system in SYSTEMS if system in wanted]
     if not chosen:
-        raise ValueError("flower-apart runs only in the case server")
+        raise ValueError("these systems cannot run these cases")
     if any(case.learns for case in chosen) and not IMAGES.is_dir():
         raise ValueError(f"{IMAGES} is missing; set CHOIR_DATA, or choose the cases speed and faults")
     return chosen

@@ -10,6 +10,8 @@ from system import HERE, LIMIT, PORT, System
 
 
 class Choir(System):
+    node_settings = "trainer: {command: [python3, choir_trainer.py]}\n"
+
     def deploy(self, rounds: int) -> None:
         Path("choir").symlink_to(os.environ["CHOIR"])
         Path("passphrase").touch(0o600)
@@ -32,7 +34,7 @@ class Choir(System):
         for i, n in enumerate(self.clients):
             Path(f"{n}.yaml").write_text(
                 f"name: {n}\ndir: {n}\nhttp: 127.0.0.1:{10000 + i}\nhealth: 127.0.0.1:{11000 + i}\n"
-                "trainer: {command: [python3, choir_trainer.py]}\n"
+                + self.node_settings
             )
             self.run(f"./choir token create --out {n}.token")
             self.start(n, f"./choir node --config {n}.yaml", f"--join-file {n}.token")
@@ -46,7 +48,7 @@ class Choir(System):
         Path("job.yaml").write_text(
             f"name: bench\nrounds: {rounds}\npublish: none\n{compression}"
             "architecture: {name: external, model: first.safetensors}\n"
-            "privacy: {updates: plain}\n"  # as in the other systems
+            f"privacy: {{updates: {'masked' if self.case.masked else 'plain'}}}\n"
         )
 
     def submit(self) -> None:

@@ -15,8 +15,8 @@ version = "1.0.0"
 [tool.flwr.app]
 publisher = "bench"
 [tool.flwr.app.components]
-serverapp = "flower_app:server"
-clientapp = "flower_app:client"
+serverapp = "app:server"
+clientapp = "app:client"
 [tool.flwr.app.config]
 """
 
@@ -69,9 +69,9 @@ class Flower(System):
 
     def write_job(self, rounds: int) -> None:
         Path("bench").mkdir()
-        for name in "flower_app.py", "work.py":
-            shutil.copy(name, "bench")
-        Path("bench/pyproject.toml").write_text(f"{PROJECT}rounds = {rounds}\n")
+        shutil.copy("flower_secagg.py" if self.case.masked else "flower_app.py", "bench/app.py")
+        shutil.copy("work.py", "bench")
+        Path("bench/pyproject.toml").write_text(f"{PROJECT}rounds = {rounds}\nclients = {len(self.clients)}\n")
 
     def submit(self) -> None:
         self.run("flwr run bench")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 
+from builtin_system import BuiltIn
 from meter import Meter
 from processes import read
 from system import PORT, System
@@ -19,16 +20,24 @@ def measure(system: System) -> dict[str, float]:
     meter = Meter()
     before = meter.totals()
     system.submit()
-    meter.await_model(system.trainings, ROUNDS)
-    after = meter.totals()
-    system.trainings.check(system.clients, ROUNDS)
-    system.expect("the last accuracy", lambda: read("accuracies").count("\n") > ROUNDS)
+    if isinstance(system, BuiltIn):
+        meter.sample()  # finds the nodes' sockets
+        system.await_end()
+        after = meter.totals()
+        seconds = after.time - before.time
+        accuracy = system.accuracy(ROUNDS)
+    else:
+        meter.await_model(system.trainings, ROUNDS)
+        after = meter.totals()
+        system.trainings.check(system.clients, ROUNDS)
+        system.expect("the last accuracy", lambda: read("accuracies").count("\n") > ROUNDS)
+        seconds = system.trainings.arrived[ROUNDS] - before.time
+        accuracy = float(read("accuracies").split()[ROUNDS])
     return {
-        "job": system.trainings.arrived[ROUNDS] - before.time,
-        "accuracy": float(read("accuracies").split()[ROUNDS]),
+        "job": seconds,
+        "accuracy": accuracy,
         "cpu": after.cpu - before.cpu,
         "wire": (after.wire - before.wire) / 1e6,
-        "start": system.trainings.arrived[0] - before.time,
         "other": after.other_cores(before),
     }
 

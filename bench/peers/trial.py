@@ -14,6 +14,7 @@ from pathlib import Path
 import faults
 import job
 import speed
+from builtin_system import BuiltIn
 from cases import cases_of
 from choir_system import Choir
 from flower_system import Flower, FlowerApart, OldFlower
@@ -35,7 +36,8 @@ def main() -> None:
         sys.exit("trial.py needs namespaces of its own; start bench/peers/run")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     (case,) = cases_of(sys.argv[1])
-    system = SYSTEMS[sys.argv[2]](case)
+    kind = SYSTEMS[sys.argv[2]]
+    system = BuiltIn(case) if kind is Choir and case.built_in else kind(case)
     try:
         if case.victim:
             print(json.dumps(faults.observe(system, case.victim, float(sys.argv[3]))))
