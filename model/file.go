@@ -90,11 +90,30 @@ func decode(b []byte) (*Model, error) {
 	if err != nil {
 		return nil, cmp.Or(f.CheckCanonical(), err)
 	}
-	if err := f.CheckCanonical(m.Network.compiled.Tensors.Frozen().Names()...); err != nil {
-		return nil, err
+	return m, m.readParams(f)
+}
+
+// WithParams returns a copy of m that has the parameters of a file. It is faster than Decode, but
+// does not read the file's metadata, which must be those of m.
+func (m *Model) WithParams(file []byte) (*Model, error) {
+	next := *m
+	f, err := safetensors.Read(file)
+	if err == nil {
+		err = next.readParams(f)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	return &next, nil
+}
+
+func (m *Model) readParams(f *safetensors.File) error {
+	err := f.CheckCanonical(m.Network.compiled.Tensors.Frozen().Names()...)
+	if err != nil {
+		return err
 	}
 	if err := m.Network.checkSupports(nativeFormatNeeds); err != nil {
-		return nil, err
+		return err
 	}
 	m.Params, m.Quantised, err = m.Network.compiled.Tensors.FromFile(safetensors.ByName(f.Tensors))
 	if err == nil {
@@ -103,7 +122,7 @@ func decode(b []byte) (*Model, error) {
 	if err == nil && m.Schema != nil {
 		err = checkVariant(m.Variant, m.Quantised != nil)
 	}
-	return m, err
+	return err
 }
 
 // CheckFile returns an error if b does not have the structure of a model or network file. It does

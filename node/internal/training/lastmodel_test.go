@@ -12,9 +12,16 @@ import (
 
 // treesFile returns a model file whose tensors start with up to n non-zero values.
 func treesFile(t *testing.T, n int) []byte {
-	network, err := model.Spec{Input: []int{2}, Loss: "squared", Layers: []model.LayerSpec{{
+	return fileOf(t, n, model.Spec{Input: []int{2}, Loss: "squared", Layers: []model.LayerSpec{{
 		Name: "trees", Kind: "trees", Units: 1, Trees: 9, Depth: 2, Bins: 4, Rate: .1,
-		Rows: []int{9, 9}, Columns: []int{1}}}}.Compile()
+		Rows: []int{9, 9}, Columns: []int{1}}}})
+}
+
+// networkFile is like treesFile for a model that does not grow.
+func networkFile(t *testing.T, n int) []byte { return fileOf(t, n, model.MLP(2, 3)) }
+
+func fileOf(t *testing.T, n int, spec model.Spec) []byte {
+	network, err := spec.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,8 +62,30 @@ func TestReloadedModelsMatchDecodedOnes(t *testing.T) {
 	}
 }
 
+func TestReloadedNetworksShareOnlyTheirDescription(t *testing.T) {
+	last := lastModelOf(t, networkFile(t, 9))
+	files := [][]byte{networkFile(t, 3), networkFile(t, 4)}
+	first := last.reload("job", files[0])
+	second := last.reload("job", files[1])
+	if first == nil || second == nil || first.Network != second.Network {
+		t.Fatalf("got the models %v and %v, want two with one network", first, second)
+	}
+	for i, m := range []*model.Model{first, second} {
+		if file, err := m.Encode(); err != nil || !bytes.Equal(file, files[i]) {
+			t.Errorf("model %d differs from its file: %v", i, err)
+		}
+	}
+	if last.model.Params != nil {
+		t.Error("the parameters are retained between tasks")
+	}
+}
+
 func TestReloadRejectsWhatDecodingRejects(t *testing.T) {
-	file := treesFile(t, 6)
+	checkDamagedReloads(t, treesFile(t, 6))
+	checkDamagedReloads(t, networkFile(t, 6))
+}
+
+func checkDamagedReloads(t *testing.T, file []byte) {
 	for at := range file {
 		for _, damage := range [][]byte{{file[at] ^ 1}, {0, 0, 0, 0},
 			raw.Bytes([]float32{float32(math.NaN())})} {
