@@ -54,7 +54,7 @@ func (l *life) withHistory(rows, table []*rawRow) (copies []*rawRow) {
 	return copies
 }
 
-// featuresOf computes the inputs of docs/how-to/history.md from the rows of one entity.
+// featuresOf computes the inputs of docs/reference/history-features.md for one entity.
 func featuresOf(r *rawRow, entity []*rawRow) (f [len(lifeFeatureNames)]any) {
 	earlier := slices.DeleteFunc(slices.Clone(entity), func(e *rawRow) bool { return e.at >= r.at })
 	if len(earlier) == 0 {
