@@ -8,7 +8,7 @@ import (
 )
 
 // wireFormat describes how a payload encodes its integers. The zero value writes every integer in
-// whole bytes. See docs/internals/wire.md for each format.
+// whole bytes. See proto/wire.md for each format.
 type wireFormat struct {
 	sparse bool // zeros are omitted
 	bits   int  // bits per coordinate; 0 means whole bytes

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// Machine-readable reasons that a coordinator attaches to gRPC errors. docs/internals/wire.md lists
+// Machine-readable reasons that a coordinator attaches to gRPC errors. proto/wire.md lists
 // all of them.
 const (
 	NameDeleted = "NAME_DELETED" // a new job has the same name as a deleted job

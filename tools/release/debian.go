@@ -32,6 +32,7 @@ var installPaths = []struct {
 	{from: "model/", to: "/usr/share/doc/choir/model/"},
 	{from: "node/", to: "/usr/share/doc/choir/node/"},
 	{from: "privacy/", to: "/usr/share/doc/choir/privacy/"},
+	{from: "proto/", to: "/usr/share/doc/choir/proto/"},
 	{from: "simulate/", to: "/usr/share/doc/choir/simulate/"},
 	{from: "deploy/", to: "/usr/share/choir/deploy/"},
 	{from: "man/choir.1", to: "/usr/share/man/man1/choir.1.gz", change: gzipped},

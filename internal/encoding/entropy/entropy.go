@@ -8,7 +8,7 @@
 // chunks, provided that the length of every chunk except the last is a multiple of Block. A block
 // stores the number of its non-zero integers, the length of the run of zeros before each, their
 // signs and their magnitudes. The list of runs and the list of magnitudes each use the code that
-// suits them best. See docs/internals/wire.md for the format.
+// suits them best. See proto/wire.md for the format.
 //
 // Append produces the same bytes for the same integers on every processor, for both int32 and
 // int64. However, the encoding is not canonical: Decode also accepts a list in a code that Append

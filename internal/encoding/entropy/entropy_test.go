@@ -76,7 +76,7 @@ func TestVectorsComeBack(t *testing.T) {
 	}
 }
 
-// This is the example in docs/internals/wire.md. Bits are listed in the order in which they are
+// This is the example in proto/wire.md. Bits are listed in the order in which they are
 // written, starting with the lowest bit of each byte.
 //
 //	02                 two values are non-zero

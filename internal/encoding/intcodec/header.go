@@ -1,6 +1,6 @@
 // Package intcodec implements the parts of the update encoding that several packages share: the
 // payload header, packed integers, and the step sizes of the adaptive codec. See
-// docs/internals/wire.md for the formats.
+// proto/wire.md for the formats.
 package intcodec
 
 import (

@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/eval/scorecard"
 )
 
-// cardSums holds one model's card as it is sent and summed. docs/internals/wire.md has the format.
+// cardSums holds one model's card as it is sent and summed. proto/wire.md has the format.
 type cardSums struct {
 	scorecard.Card
 	rows, folds float64

@@ -21,7 +21,7 @@ const (
 const topRanks = 10
 
 // counts is a view of the integers that a node sends, in the order of its fields. A part that the
-// schema does not need is empty. docs/internals/wire.md describes the format.
+// schema does not need is empty. proto/wire.md describes the format.
 type counts struct {
 	header      []int64
 	labels      []int64 // rows of each class or item

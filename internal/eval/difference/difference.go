@@ -11,7 +11,7 @@
 //
 // The estimates take the place of evaluations in early stopping, the release rule and the gates.
 // Their differences are exact to three digits, but their levels and row counts are rough, and are
-// never shown. docs/internals/wire.md describes the format.
+// never shown. proto/wire.md describes the format.
 package difference
 
 import (

@@ -13,7 +13,7 @@ import (
 // after its loss statistics (the review). The distances are split into digits like the review, and
 // are masked together with it. A round without a review has no distances.
 //
-// Older nodes send no scalars, which is treated as zero rows and zero error. docs/internals/wire.md
+// Older nodes send no scalars, which is treated as zero rows and zero error. proto/wire.md
 // describes the format.
 
 const (

@@ -13,7 +13,7 @@ import (
 // its update. These integers are small: in an update with weight 1, each holds only 23 bits
 // including the sign. A larger number is therefore split into several integers, called digits,
 // least significant first. Each digit has the same sign as the number. To sum the nodes' numbers,
-// add their digits position by position. docs/internals/wire.md describes the format.
+// add their digits position by position. proto/wire.md describes the format.
 
 const (
 	digitBits = 22

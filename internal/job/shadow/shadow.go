@@ -9,7 +9,7 @@
 //	file, err := shadow.Apply(file, difference)            // on a node, with the same result
 //
 // A shadow is an ordinary model file. Both functions update its parameters in place, with
-// bit-identical results on every processor. docs/internals/wire.md describes the format of a
+// bit-identical results on every processor. proto/wire.md describes the format of a
 // difference.
 //
 // Tree models are not quantised. For them, the function Edits computes an exact difference between

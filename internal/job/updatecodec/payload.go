@@ -13,7 +13,7 @@ import (
 const versionMasked = 7
 
 // appendMaskedHeader appends the header of a masked payload, which precedes the masked values.
-// docs/internals/wire.md describes the format.
+// proto/wire.md describes the format.
 func appendMaskedHeader(dst []byte, h fedavg.Header, weight int64) []byte {
 	w := canon.Writer{Buf: dst}
 	w.Uint(versionMasked)

@@ -19,7 +19,7 @@ import (
 // failed request.
 type ErrorReply struct {
 	Error string `json:"error"`
-	// Reason is a machine-readable error code. The codes are listed in docs/internals/wire.md.
+	// Reason is a machine-readable error code. The codes are listed in proto/wire.md.
 	Reason string `json:"reason,omitempty"`
 	// BadRow is true if the error is about one invalid row (a validate.BadRow).
 	BadRow bool `json:"bad_row,omitempty"`

@@ -1,6 +1,6 @@
 // The wire protocol of choir: messages between nodes, operators and coordinators, and the commands
 // in the coordinators' replicated log. Fields may be added but are never removed. See
-// docs/internals/wire.md.
+// proto/wire.md.
 //
 // Models, updates and batches are sent as opaque bytes, as is everything that is hashed or signed.
 // The Go package that owns such a value defines its canonical encoding.
