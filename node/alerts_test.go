@@ -121,7 +121,7 @@ func TestScrapesReuseSlowAlerts(t *testing.T) {
 }
 
 func TestEveryAlertCodeIsDocumented(t *testing.T) {
-	guide := string(fedtest.Must(os.ReadFile("../docs/how-to/monitor.md")))
+	guide := string(fedtest.Must(os.ReadFile("../docs/reference/alerts.md")))
 	for _, code := range alerts.NodeCodes() {
 		if !strings.Contains(guide, "\n| `"+code+"` |") {
 			t.Error(code)

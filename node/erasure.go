@@ -76,7 +76,7 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 
 // EraseOwner destroys the data that ShowOwner returns, and blocks the owner's earlier rows from
 // being stored again. It returns the numbers of erased rows and predictions, and any data that it
-// could not erase. The node does not have to be running. See docs/how-to/retention.md for what
+// could not erase. The node does not have to be running. See docs/reference/erasure.md for what
 // remains after an erasure.
 func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return n.eraser.Erase(ctx, id)

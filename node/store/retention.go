@@ -107,7 +107,7 @@ func (t *Tables) SetKeep(k Keep) error { return t.policy.SetKeep(k) }
 // Expire hides the rows that are older than their retention period (see Keep). It unhides rows that
 // are no longer expired. If the options in `how` allow it, Expire then destroys hidden rows and
 // their encryption keys. If one table fails, Expire continues with the other tables. See
-// docs/how-to/retention.md for the cases that a user must confirm.
+// docs/reference/erasure.md for the cases that a user must confirm.
 func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 	t.sweeping.Lock()
 	defer t.sweeping.Unlock()

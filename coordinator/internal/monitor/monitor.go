@@ -7,7 +7,7 @@
 //
 // Alerts are not stored, so each one disappears as soon as its cause does. A job that cannot make
 // progress, or that excludes a node, raises an alert immediately. A node that is merely switched
-// off raises one only after the length of a long weekend. docs/how-to/monitor.md lists the
+// off raises one only after the length of a long weekend. docs/reference/alerts.md lists the
 // thresholds.
 package monitor
 

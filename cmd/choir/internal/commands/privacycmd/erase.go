@@ -66,7 +66,7 @@ on. A device in --nodes searches only for the given id, which its app may not us
 the coordinators no longer have it, and choir cannot check that it is the same id.
 
 Erasure does not change any federated model; for that, use choir model recall and retrain. See
-docs/how-to/retention.md.
+docs/how-to/erasure-orders.md.
 
 Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-88 --context olga`
 }
