@@ -47,7 +47,7 @@ type ONNXSource struct {
 //
 // The graph receives the schema's raw values, matched by name or in column order; pixel values are
 // not rescaled. Its outputs are treated as logits unless it ends in a sigmoid or softmax. For a
-// numeric label, the output is the predicted value. docs/how-to/import-models.md lists the
+// numeric label, the output is the predicted value. docs/reference/imported-models.md lists the
 // supported operators and limits.
 //
 // A file written by Model.ONNX includes its schema and statistics, and gives the same predictions

@@ -277,7 +277,7 @@ func (s *DataSettings) checkFiles(d datasetInfo) error {
 		return nil
 	}
 	want := fmt.Sprintf("expected a directory that contains %s, optionally compressed as .gz; see "+
-		"docs/how-to/research-data.md for where to download the files", strings.Join(d.files, ", "))
+		"docs/reference/data-sets.md for where to download the files", strings.Join(d.files, ", "))
 	if s.Path == "" {
 		return setting.At("path", fmt.Errorf("%s requires path: %s", s.Name, want))
 	}

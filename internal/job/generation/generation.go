@@ -1,6 +1,6 @@
 // Package generation defines how a node asks a model's external trainer for a text. It has no
 // dependencies, so that model files, the trainer's client and the prediction server can share it.
-// docs/how-to/trainer.md describes the messages.
+// proto/trainer.md describes the messages.
 package generation
 
 import "context"

@@ -1,5 +1,5 @@
 // Package trainer delegates the training and inference of a model to an external program on the
-// same machine, using the protocol in docs/how-to/trainer.md. Both nodes and experiments use it.
+// same machine, using the protocol in proto/trainer.md. Both nodes and experiments use it.
 //
 //	p := trainer.New(cfg)                    // starts nothing yet
 //	defer p.Close()

@@ -296,7 +296,7 @@ func (s *Session) Train(
 				"local.epochs")
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
 			return errors.New("the process did not apply the strategy's gradient correction; see " +
-				"docs/how-to/trainer.md")
+				"docs/reference/trainers.md#strategies")
 		case r.Erasable < 0 || r.Erasable > len(r.body):
 			return fmt.Errorf("the process marked %d of %d bytes as erasable", r.Erasable, len(r.body))
 		case len(r.body) > 0 && s.program.RejectState != nil:

@@ -14,7 +14,7 @@ import (
 )
 
 // Strategy talks to a program that selects the clients of a simulation and aggregates their
-// updates. docs/how-to/strategy.md describes the requests. Models and deltas are flat vectors of
+// updates. proto/trainer.md describes the requests. Models and deltas are flat vectors of
 // the parameters that clients train. Only Add is safe for concurrent use.
 type Strategy struct {
 	*Program

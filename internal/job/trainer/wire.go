@@ -29,7 +29,7 @@ type Caller struct {
 	Round uint64 `json:"round,omitempty"`
 }
 
-// request is a message to a trainer. docs/how-to/trainer.md explains the keys.
+// request is a message to a trainer. proto/trainer.md explains the keys.
 type request struct {
 	Do       string  `json:"do"`
 	Protocol int     `json:"protocol,omitempty"`

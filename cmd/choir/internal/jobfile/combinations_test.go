@@ -73,7 +73,7 @@ day's rows their own budget. It also needs a schema with a key, and public valid
 Frozen layers work with every setting. A recurrent network can therefore be trained with differential privacy if its
 recurrent layers are frozen.
 
-An [imported forest](../how-to/import-models.md#trees-and-linear-models) is not in the table, because jobs cannot
+An [imported forest](imported-models.md#trees-and-linear-models) is not in the table, because jobs cannot
 train it. It can be served, evaluated, exported and distilled into a student.
 
 These restrictions apply to all models:

@@ -23,7 +23,7 @@ const trainerHint = "for masks, several labels or none, add a trainer that reads
 
 // MergeHint says how to give a trainer the data of one file per client.
 const MergeHint = "merge the files into one .npz file, with an array client that names each " +
-	"example's owner; see docs/how-to/research-data.md#data-that-a-trainer-reads"
+	"example's owner; see docs/reference/data-sets.md#data-that-a-trainer-reads"
 
 // Headers describes the arrays of an open .npz file. Only Column reads an array's content, so the
 // other arrays may have any type and size.

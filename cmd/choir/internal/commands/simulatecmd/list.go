@@ -123,7 +123,7 @@ func listGroups(w io.Writer) error {
 	_, err := fmt.Fprintln(w,
 		"\nTo list a group with its reference results, run choir simulate list 'niid-*'.\nThe data "+
 			"sets shoppers, loans, trips and fedprox-synthetic are built in. To download the others,\nsee "+
-			"docs/how-to/research-data.md.")
+			"docs/reference/data-sets.md.")
 	return err
 }
 
