@@ -19,7 +19,7 @@ type file struct {
 // sharedFiles returns the files that are the same on all platforms.
 func sharedFiles(root, work string, id releaseVersion, binaries []binary) ([]file, error) {
 	files, err := trackedFiles(root, "LICENSE", "README.md", "README.zh-CN.md", "CHANGELOG.md",
-		"docs", "deploy", "examples", "proto/wire.md",
+		"docs", "deploy", "examples", "proto/wire.md", "proto/trainer.md",
 		":(glob)**/DESIGN.md") // Include the DESIGN.md files, because the documentation links to them.
 	if err != nil {
 		return nil, err
