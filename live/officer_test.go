@@ -5,6 +5,8 @@ package live_test
 import (
 	"os"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"choir.example/internal/testutil/tier"
@@ -53,6 +55,34 @@ func TestOfficersYear(t *testing.T) {
 		}
 		if t.Failed() {
 			t.Fatal(c.text)
+		}
+	}
+}
+
+// Each question in docs/reference/officer.md has one command, which TestOfficersYear runs.
+func TestEachQuestionHasOneCommand(t *testing.T) {
+	page := read(t, "../docs/reference/officer.md")
+	_, table, _ := strings.Cut(page, "| question | who | command |\n|---|---|---|\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	run := strings.Split(strings.Join(commandsOf(t, "how-to/audit"), ""), "\n")
+	command := regexp.MustCompile("`choir ([^`]*)`")
+	for _, row := range strings.Split(strings.TrimSpace(table), "\n") {
+		found := command.FindAllStringSubmatch(row, -1)
+		if len(found) != 1 {
+			t.Errorf("%d commands in %q", len(found), row)
+			continue
+		}
+		pattern := "choir"
+		for _, word := range strings.Fields(found[0][1]) {
+			if strings.HasPrefix(word, "--") {
+				pattern += ".*"
+			}
+			if word == strings.ToLower(word) { // words with capitals are placeholders
+				pattern += " " + word
+			}
+		}
+		if !slices.ContainsFunc(run, regexp.MustCompile(pattern).MatchString) {
+			t.Errorf("the page never runs %s", found[0][0])
 		}
 	}
 }
