@@ -59,9 +59,10 @@ func TestOfficersYear(t *testing.T) {
 	}
 }
 
-// Each question in the table of docs/how-to/audit.md has one command, which TestOfficersYear runs.
+// Each question in docs/reference/officer.md has one command, which TestOfficersYear runs.
 func TestEachQuestionHasOneCommand(t *testing.T) {
-	_, table, _ := strings.Cut(read(t, "../docs/how-to/audit.md"), "| question | who | command |\n|---|---|---|\n")
+	page := read(t, "../docs/reference/officer.md")
+	_, table, _ := strings.Cut(page, "| question | who | command |\n|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	run := strings.Split(strings.Join(commandsOf(t, "how-to/audit"), ""), "\n")
 	command := regexp.MustCompile("`choir ([^`]*)`")
