@@ -52,6 +52,9 @@ func NewParser(how CSV) parse.Parser {
 // StreamBaskets returns options that build no histories; see [parse.StreamBaskets].
 func StreamBaskets(how CSV) CSV { return CSV(parse.StreamBaskets(parse.Config(how))) }
 
+// ReuseRows returns options for a caller that keeps no row; see [parse.ReuseRows].
+func ReuseRows(how CSV) CSV { return CSV(parse.ReuseRows(parse.Config(how))) }
+
 // StoredTimes describes the time column of a table.
 type StoredTimes = parse.StoredTimes
 

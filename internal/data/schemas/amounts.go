@@ -20,6 +20,9 @@ func CutUnit(text string) (number, unit string) {
 	} else if strings.HasPrefix(rest, "-") {
 		sign, rest = "-", rest[1:]
 	}
+	if rest == "" || isDigit(rest[0]) && isDigit(rest[len(rest)-1]) {
+		return text, ""
+	}
 	const digits = "0123456789"
 	first, last := strings.IndexAny(rest, digits+"-."), strings.LastIndexAny(rest, digits)
 	if strings.HasPrefix(rest, "Rs.") {

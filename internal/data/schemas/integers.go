@@ -51,8 +51,8 @@ func WrittenAsFloat(text string) bool {
 // withoutPoint strips an all-zero fraction, turning "77.0" into "77". It returns false if text has
 // no such fraction.
 func withoutPoint(text string) (string, bool) {
-	whole, rest, _ := strings.Cut(text, ".")
-	return whole, WrittenAsFloat(text) && strings.Trim(rest, "0") == ""
+	whole, rest, found := strings.Cut(text, ".")
+	return whole, found && strings.Trim(rest, "0") == "" && WrittenAsFloat(text)
 }
 
 // WithoutPoint strips an all-zero fraction, turning "77.0" into "77". It returns any other text

@@ -100,5 +100,5 @@ func Immature[T any](s *Schema, file []T, timeOf func(T) float64) func(T) bool {
 // CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay or
 // pending values, or is an event log, the row may lack its label.
 func CheckStored(s *Schema, r Row) error {
-	return s.check(r, !s.keepsOpenRows() && s.Problem() != Events)
+	return s.check(r, func(s *Schema) bool { return s.keepsOpenRows() || s.Problem() == Events })
 }

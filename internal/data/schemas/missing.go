@@ -10,7 +10,7 @@ import (
 // IsMissingWord reports whether text is a common missing-value marker, such as NA or NULL. No
 // marker is a valid number, date or boolean.
 func IsMissingWord(text string) bool {
-	if text == "" || !strings.ContainsRune(`nN#\`, rune(text[0])) {
+	if text == "" || text[0] != 'n' && text[0] != 'N' && text[0] != '#' && text[0] != '\\' {
 		// Fast path: the first byte rules out most values.
 		return false
 	}

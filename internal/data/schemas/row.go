@@ -57,21 +57,30 @@ func (s *Schema) labelPlace() int {
 
 // Check returns an error if a row does not match the schema. The error message may contain a value
 // from the row.
-func (s *Schema) Check(r Row) error { return s.check(r, true) }
+func (s *Schema) Check(r Row) error { return s.check(r, never) }
 
 // CheckInputs is like Schema.Check, but the label may be missing.
-func CheckInputs(s *Schema, r Row) error { return s.check(r, false) }
+func CheckInputs(s *Schema, r Row) error {
+	return s.check(r, func(*Schema) bool { return true })
+}
 
-func (s *Schema) check(r Row, needsLabel bool) error {
+func never(*Schema) bool { return false }
+
+// check calls mayLackLabel only for a row without a label.
+func (s *Schema) check(r Row, mayLackLabel func(*Schema) bool) error {
 	if want := s.Values(); len(r) != want {
 		return fmt.Errorf("the row has %d values; expected %d", len(r), want)
 	}
 	at := 0
 	for i := range s.Columns {
 		c := &s.Columns[i]
+		if c.Kind == Numeric && r[at] >= c.Min && r[at] <= c.Max { // the most common case
+			at++
+			continue
+		}
 		n := c.values()
 		label := c.Name == s.Label
-		if label && !needsLabel && (math.IsNaN(r[at]) || c.Kind == Text && r[at] == 0) {
+		if label && (math.IsNaN(r[at]) || c.Kind == Text && r[at] == 0) && mayLackLabel(s) {
 			at += n
 			continue
 		}

@@ -60,6 +60,13 @@ func (c *Column) parseTime(text string) (float64, error) {
 // ReadTime parses a date and time. If the text has no time zone, it is interpreted in the given
 // zone.
 func ReadTime(text string, zone *time.Location) (time.Time, error) {
+	if t, ok := readISO(text, zone); ok {
+		return t, nil
+	}
+	return readAnyTime(text, zone)
+}
+
+func readAnyTime(text string, zone *time.Location) (time.Time, error) {
 	plain := strings.ToUpper(text)
 	if bare := strings.TrimSuffix(strings.TrimSuffix(plain, " UTC"), " GMT"); bare != plain {
 		plain, zone = bare, time.UTC

@@ -19,11 +19,18 @@ type TimeUnit struct {
 // nanoseconds, depending on their magnitude. It returns zero values if the number is too large for
 // all of these.
 func TimeOf(x float64) (time.Time, TimeUnit) {
-	for _, layout := range []string{"20060102", "200601021504", "20060102150405"} {
-		if year := x / math.Pow10(len(layout)-4); year >= 1900 && year < 2100 {
-			if t, err := time.Parse(layout, strconv.FormatInt(int64(x), 10)); err == nil {
-				return t, TimeUnit{layout: layout}
-			}
+	var layout string
+	switch {
+	case x >= 1900e4 && x < 2100e4:
+		layout = "20060102"
+	case x >= 1900e8 && x < 2100e8:
+		layout = "200601021504"
+	case x >= 1900e10 && x < 2100e10:
+		layout = "20060102150405"
+	}
+	if layout != "" {
+		if t, err := time.Parse(layout, strconv.FormatInt(int64(x), 10)); err == nil {
+			return t, TimeUnit{layout: layout}
 		}
 	}
 	for per := 1.0; per <= 1e9; per *= 1000 {

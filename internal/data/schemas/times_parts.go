@@ -58,6 +58,7 @@ func (c *Column) partOf(t time.Time) float64 {
 // setParts parses a time and writes the columns derived from it (hour, weekday, month) to the row.
 func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error {
 	var t time.Time
+	var clockOnly bool
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		if c.Part == "" {
@@ -65,8 +66,9 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 		}
 		if t.IsZero() {
 			t = zones.wallTime(text)
+			clockOnly = ClockOnly(text)
 		}
-		if c.Part != PartHour && ClockOnly(text) {
+		if c.Part != PartHour && clockOnly {
 			return fmt.Errorf("column %s: %s has no date, so the %s cannot be derived",
 				c.Of, Quoted(text), c.Part)
 		}

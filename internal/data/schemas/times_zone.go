@@ -53,15 +53,20 @@ func (z Zones) wallTime(text string) time.Time {
 
 // sameClockIn returns the instant that has the same wall-clock time as t in the given zone.
 func sameClockIn(t time.Time, zone string) time.Time {
+	to := zoneAround(zone, t)
+	if to == time.UTC {
+		_, offset := t.Zone()
+		return time.Unix(t.Unix()+int64(offset), int64(t.Nanosecond())).UTC()
+	}
 	year, month, day := t.Date()
 	hour, minute, second := t.Clock()
-	return time.Date(year, month, day, hour, minute, second, t.Nanosecond(), zoneAround(zone, t))
+	return time.Date(year, month, day, hour, minute, second, t.Nanosecond(), to)
 }
 
 // zoneAround loads an already validated zone for use with times near t. It returns UTC for an empty
 // name.
 func zoneAround(name string, t time.Time) *time.Location {
-	if name != "" {
+	if name != "" && name != "UTC" {
 		if zone, err := timezone.Around(name, t); err == nil {
 			return zone
 		}

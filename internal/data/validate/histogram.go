@@ -60,8 +60,14 @@ func (s *histogram) observe(line int, x float64) {
 	b.whole += oneIf(math.Abs(x-float64(int64(x+.5))) < 1e-6)
 	if s.n > 0 {
 		s.rises, s.falls = s.rises+oneIf(x > s.last), s.falls+oneIf(x < s.last)
-		s.up.observe(s, line, step, 1)
-		s.down.observe(s, line, step, -1)
+		// A shift starts with a number that is more than halfJumpSteps from the mean.
+		above, limit := 2*(step*s.n-s.sum), 2*halfJumpSteps*s.n
+		if s.up.excess != 0 || above > limit {
+			s.up.observe(s, line, step, 1)
+		}
+		if s.down.excess != 0 || -above > limit {
+			s.down.observe(s, line, step, -1)
+		}
 	}
 	s.n, s.sum, s.last = s.n+1, s.sum+step, x
 }
@@ -118,11 +124,9 @@ type cusum struct {
 // scale only if it is more than halfJumpSteps bins from the mean.
 const halfJumpSteps = 6.5
 
+// observe records a number that starts or continues a shift.
 func (h *cusum) observe(s *histogram, line, step, sign int) {
 	if h.excess == 0 {
-		if 2*sign*(step*s.n-s.sum) <= 2*halfJumpSteps*s.n {
-			return
-		}
 		h.mean, h.line, h.n, h.sum = float64(s.sum)/float64(s.n), line, s.n, s.sum
 	}
 	if h.excess += float64(sign)*(float64(step)-h.mean) - halfJumpSteps; h.excess > h.peak {

@@ -2,10 +2,23 @@ package validate
 
 import (
 	"math"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 )
+
+// Unprinted stands for the text of a typed number, whose value is passed beside it. It starts like
+// a number, and is not valid UTF-8.
+const Unprinted = "0\xff"
+
+// Printed returns the text of a field whose value is x. x is NaN if the field is no typed number.
+func Printed(field string, x float64) string {
+	if field != Unprinted || math.IsNaN(x) {
+		return field
+	}
+	return strconv.FormatFloat(x, 'f', -1, 64)
+}
 
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 

@@ -39,7 +39,7 @@ func TestTotals(t *testing.T) {
 		totals := NewTotals([]string{"who", "count", "amount"}, c.comma, rows, true, false)
 		var got []int
 		for i, row := range rows {
-			if errors.Is(totals.Row(row), ErrTotals) {
+			if errors.Is(totals.Row(row, nil), ErrTotals) {
 				got = append(got, i)
 			}
 		}
@@ -65,7 +65,7 @@ func TestTotalsOfALongFile(t *testing.T) {
 		totals := NewTotals([]string{"who", "amount"}, false, file[:200], false, false)
 		got := "none"
 		for _, row := range file {
-			if totals.Row(row) != nil {
+			if totals.Row(row, nil) != nil {
 				got = "last"
 			}
 		}

@@ -24,6 +24,7 @@ type Totals struct {
 	seen    int // number of rows seen
 	last    int // total number of rows in the table; 0 if unknown
 	values  []float64
+	plain   []float64 // see Row; nil if the current row has none
 
 	opening error // non-nil if the table's first row is a total
 	// `first` holds the table's first row if it might be the total of the rows below. Totals.End
@@ -83,7 +84,7 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	for _, row := range ahead[1:] {
 		// An error here only means that this row is a total and was left out of the sums, so ignore
 		// it.
-		_ = rest.Row(row)
+		_ = rest.Row(row, nil)
 	}
 	rest.read(ahead[0])
 	if whole {
@@ -102,7 +103,14 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 }
 
 // Row processes the next non-blank row. It returns an error if the row is a total.
-func (t *Totals) Row(fields []string) error {
+//
+// `plain` may be nil. Otherwise it has the value of each field that the caller has already parsed
+// as a number with a decimal point, and NaN for the others. Such a field may be Unprinted, unless
+// numbers use a decimal comma.
+func (t *Totals) Row(fields []string, plain []float64) error {
+	if !t.comma {
+		t.plain = plain
+	}
 	if t.seen++; t.seen == 1 && (t.opening != nil || t.first != nil) {
 		t.found += oneIf(t.opening != nil)
 		return t.opening
@@ -134,14 +142,17 @@ func (t *Totals) skim(fields []string) bool {
 		return false
 	}
 	for k := range t.columns {
-		c, text := &t.columns[k], fields[k]
+		c := &t.columns[k]
 		t.values[k] = 0
-		if c.isText() || text == "0" || text == "" {
+		if c.isText() {
 			continue
 		}
-		x, ok := parseShort(text)
+		x, ok := t.plainValue(k)
 		if !ok {
-			x, _, _ = parseLenient(text, t.comma)
+			x, ok = parseShort(fields[k])
+		}
+		if !ok {
+			x, _, _ = parseLenient(fields[k], t.comma)
 		}
 		if room := .5 + .001*math.Abs(x); x != 0 && (math.Abs(x-c.sum) <= room ||
 			t.found > 0 && math.Abs(x-c.sum+t.subtotalBase[k]) <= room) {
@@ -155,6 +166,13 @@ func (t *Totals) skim(fields []string) bool {
 		}
 	}
 	return true
+}
+
+func (t *Totals) plainValue(k int) (x float64, ok bool) {
+	if k >= len(t.plain) {
+		return 0, false
+	}
+	return t.plain[k], !math.IsNaN(t.plain[k])
 }
 
 func (c *columnSums) isText() bool { return c.words > 20 && c.n == 0 }
@@ -182,6 +200,7 @@ func (t *Totals) End() error {
 	}
 	first := t.first
 	t.first = nil
+	t.plain = nil
 	t.read(first)
 	return t.check(first, true, "below")
 }
@@ -195,7 +214,11 @@ func (t *Totals) read(fields []string) (near bool) {
 		if k >= len(fields) || c.isText() {
 			continue
 		}
-		if x, _, ok := parseLenient(fields[k], t.comma); ok {
+		x, ok := t.plainValue(k)
+		if !ok {
+			x, _, ok = parseLenient(fields[k], t.comma)
+		}
+		if ok {
 			room := .5 + .001*math.Abs(x)
 			t.values[k] = x
 			near = near || x != 0 && (math.Abs(x-c.sum) <= room || t.found > 0)
@@ -213,7 +236,10 @@ func (t *Totals) add(fields []string) {
 			continue
 		}
 		c, x := &t.columns[k], t.values[k]
-		c.filled, c.digits = c.filled+study, c.digits+study*oneIf(isDigit(text[0]))
+		if study > 0 {
+			c.filled++
+			c.digits += oneIf(isDigit(Printed(text, x)[0]))
+		}
 		if math.Abs(x) > 0 {
 			c.add(x)
 		} else if math.IsNaN(x) {
@@ -237,13 +263,15 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 		}
 		large = large ||
 			c.n >= minDistinct && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
-		e := c.evidence(fields[k], t.comma, 0)
+		e := t.evidence(fields, k, 0)
 		// After an earlier row of totals, this row may be the subtotal of the rows since then.
 		if t.found > 0 {
-			e = max(e, c.evidence(fields[k], t.comma, t.subtotalBase[k]))
+			e = max(e, t.evidence(fields, k, t.subtotalBase[k]))
 		}
 		tried, agree = tried+1, agree+oneIf(e > 0)
-		others += min(e, evidence)
+		if e != 0 {
+			others += min(e, evidence)
+		}
 		if e > evidence {
 			best, evidence = k, e
 		}
@@ -276,11 +304,17 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 	return nil
 }
 
-// evidence scores how strongly a cell matches the column's sum. The score is 0 if the cell does not
+// evidence scores how strongly field k matches its column's sum. The score is 0 if it does not
 // match. To test for a subtotal, set `base` to the column's sum at the previous row of totals. Only
 // the rows after that one are then summed.
-func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
-	x, decimals, _ := parseLenient(text, comma)
+func (t *Totals) evidence(fields []string, k int, base float64) float64 {
+	c := &t.columns[k]
+	// Most cells are too far from the sum, however few decimals they have.
+	x := t.values[k]
+	if math.Abs(x-c.sum+base) > 1+.06*math.Sqrt(float64(c.n))+1e-8*(math.Abs(x)+c.size) {
+		return 0
+	}
+	x, decimals, _ := parseLenient(Printed(fields[k], x), t.comma)
 	sum, unit := c.sum-base, math.Pow10(-decimals)
 	room := unit / 2
 	// The total may have been computed before the rows were rounded, so allow for their accumulated
@@ -385,7 +419,8 @@ func hasOnlyTotalWord(fields []string) bool {
 // totalPhrase returns the words of a cell if there are at most three and one of them means "total".
 // Otherwise it returns nil.
 func totalPhrase(text string) []string {
-	if len(text) > 40 || len(text) < 3 || isDigit(text[0]) {
+	if len(text) > 40 || len(text) < 3 || isDigit(text[0]) ||
+		!strings.ContainsFunc(text, unicode.IsLetter) {
 		return nil
 	}
 	words := strings.FieldsFunc(strings.ToLower(text),

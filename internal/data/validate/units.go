@@ -85,7 +85,7 @@ func (u *units) observeText(line int, text string) {
 // observeNumber records the magnitude of a non-zero number.
 func (u *units) observeNumber(line int, x float64) {
 	switch {
-	case u.marked:
+	case u.marked, u.larger && u.fraction > 0:
 	case x > 1:
 		u.larger = true
 	case u.fraction == 0:

@@ -13,8 +13,11 @@ import (
 // Cell is a value in the text form that it would have in a CSV file. Empty text means a missing
 // value.
 type Cell struct {
-	Text   string
-	Number bool // true for a typed number, whose Text always uses a decimal point
+	Text string
+	// Unprinted is true if the cell has a Value instead of a Text; see Cell.String.
+	Value     float64
+	Unprinted bool
+	Number    bool // true for a typed number, whose Text always uses a decimal point
 	// These two fields help to detect long numbers, such as ids, that were rounded by the program
 	// that wrote the file. That program's precision is not known in advance.
 	//
@@ -22,12 +25,30 @@ type Cell struct {
 	//   - `Shows` is a lower bound on the precision, deduced from this number's digits.
 	LostAt, Shows Precision
 	Formula       Formula
-	// Duration is the cell's value if its type is a duration, and 0 otherwise. Text does not show
-	// the unit: it is a number of days in a workbook, and usually of nanoseconds in a Parquet file.
-	Duration time.Duration
 	// From1904 is true for a plain number in a workbook that counts its dates from 1904. The number
 	// may be a date that has lost its format.
 	From1904 bool
+	// Duration is the cell's value if its type is a duration, and 0 otherwise. Text does not show
+	// the unit: it is a number of days in a workbook, and usually of nanoseconds in a Parquet file.
+	Duration time.Duration
+}
+
+// String returns the cell's text, and prints its Value if necessary.
+func (c *Cell) String() string {
+	if !c.Unprinted {
+		return c.Text
+	}
+	if n := int64(c.Value); n != 0 && float64(n) == c.Value { // integers print much faster
+		return strconv.FormatInt(n, 10)
+	}
+	return strconv.FormatFloat(c.Value, 'f', -1, 64)
+}
+
+// IsPlain reports whether x may be a Cell.Value. Such a number prints without an exponent, and has
+// lost no digits.
+func IsPlain(x float64) bool {
+	size := math.Abs(x)
+	return size < 1e15 && (size >= 1e-7 || size == 0)
 }
 
 // Precision is the number of significant digits that a program preserves. 0 means unknown.

@@ -23,6 +23,35 @@ type value struct {
 	b []byte // the value's bytes, for all other types
 }
 
+// numberKind says whether a field's values can stay numbers instead of being printed. A float32
+// cannot, because it stands for its shortest text: 0.1, and not 0.10000000149.
+type numberKind uint8
+
+const (
+	noNumbers numberKind = iota
+	integers
+	doubles
+)
+
+func numberKindOf(e *format.SchemaElement) numberKind {
+	l := logical(e)
+	integer, isInteger := l.(*format.IntType)
+	switch t := e.Type.V; {
+	case t == format.Double && l == nil:
+		return doubles
+	case (t == format.Int32 || t == format.Int64) && (l == nil || isInteger && integer.IsSigned):
+		return integers
+	}
+	return noNumbers
+}
+
+func (k numberKind) valueOf(v value) float64 {
+	if k == doubles {
+		return math.Float64frombits(uint64(v.n))
+	}
+	return float64(v.n)
+}
+
 // cellsOf returns the function that converts an element's values to cells. It returns nil if the
 // values are not numbers, times or strings.
 func cellsOf(e *format.SchemaElement, zone *time.Location) func(value) grid.Cell {

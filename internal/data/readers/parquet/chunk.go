@@ -45,15 +45,18 @@ func (c *chunk) open(r *reader, f *field, in *columnChunk) error {
 	return nil
 }
 
-// cell returns the column's cell in the next row.
-func (c *chunk) cell() (grid.Cell, error) {
+// read reads the column's cell in the next row.
+func (c *chunk) read(cell *grid.Cell) (err error) {
 	if c.field.lists > 0 {
-		return c.list()
+		*cell, err = c.list()
+		return err
 	}
-	if err := c.fill(); err != nil {
-		return grid.Cell{}, err
+	if c.entries == 0 {
+		if err := c.fill(); err != nil {
+			return err
+		}
 	}
-	return c.entry()
+	return c.entry(cell)
 }
 
 // list returns the elements of the next row's list, separated by spaces.
@@ -72,14 +75,15 @@ func (c *chunk) list() (grid.Cell, error) {
 			c.lists = before
 			break
 		}
-		item, err := c.entry()
-		if err != nil {
+		var cell grid.Cell
+		if err := c.entry(&cell); err != nil {
 			return grid.Cell{}, err
 		}
-		if all.Len() > 0 && item.Text != "" {
+		item := cell.String()
+		if all.Len() > 0 && item != "" {
 			all.WriteByte(' ')
 		}
-		all.WriteString(item.Text)
+		all.WriteString(item)
 		if all.Len() > grid.MaxRow {
 			return grid.Cell{}, grid.ErrLongRow
 		}
@@ -87,28 +91,37 @@ func (c *chunk) list() (grid.Cell, error) {
 	return text(all.String()), nil
 }
 
-func (c *chunk) entry() (grid.Cell, error) {
+func (c *chunk) entry(cell *grid.Cell) error {
+	*cell = grid.Cell{}
 	c.entries--
-	if c.field.defined > 0 {
-		if level, err := c.defined.next(); err != nil || int(level) < c.field.defined {
-			return grid.Cell{}, err
+	f := c.field
+	if f.defined > 0 {
+		if level, err := c.defined.next(); err != nil || int(level) < f.defined {
+			return err
 		}
 	}
 	v, err := c.values()
 	switch {
 	case err != nil:
-		return grid.Cell{}, err
-	case c.field.raw:
-		return text(string(v.b)), nil
+		return err
+	case f.raw:
+		cell.Text = string(v.b)
+		return nil
 	case len(v.b) > grid.MaxRow:
-		return grid.Cell{}, grid.ErrLongRow
+		return grid.ErrLongRow
+	case f.numbers != noNumbers:
+		if x := f.numbers.valueOf(v); grid.IsPlain(x) {
+			cell.Value = x
+			cell.Unprinted = true
+			cell.Number = f.numbers == doubles
+			return nil
+		}
 	}
-	cell := c.field.cell(v)
-	if !utf8.ValidString(cell.Text) {
-		return cell, errors.New("the column contains bytes that are not valid UTF-8; export the file " +
+	if *cell = f.cell(v); !utf8.ValidString(cell.Text) {
+		return errors.New("the column contains bytes that are not valid UTF-8; export the file " +
 			"without this column")
 	}
-	return cell, nil
+	return nil
 }
 
 // fill reads pages until the current page has entries left.

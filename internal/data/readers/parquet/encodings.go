@@ -136,6 +136,11 @@ type packed struct {
 }
 
 func (p *packed) next() (n uint64, err error) {
+	if end := uint(p.bit + p.width); end < 64 && len(p.src) >= 8 { // one load holds all bits
+		n = binary.LittleEndian.Uint64(p.src) & (1<<end - 1) >> uint(p.bit)
+		p.src, p.bit = p.src[end/8:], int(end%8)
+		return n, nil
+	}
 	for got := 0; got < p.width; {
 		if len(p.src) == 0 {
 			return 0, grid.ErrDamaged
@@ -165,8 +170,11 @@ func (r *runs) next() (uint32, error) {
 		}
 	}
 	r.left--
+	if r.packed.width == 0 {
+		return r.same, nil
+	}
 	n, err := r.packed.next()
-	return r.same | uint32(n), err
+	return uint32(n), err
 }
 
 func (r *runs) nextRun() error {

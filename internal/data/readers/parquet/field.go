@@ -25,6 +25,7 @@ type field struct {
 	element *format.SchemaElement
 	width   int // bytes per value; 0 for booleans and strings
 	cell    func(value) grid.Cell
+	numbers numberKind
 	tick    time.Duration // unit of a duration that is stored as an integer; otherwise 0
 
 	elements []format.SchemaElement // the field's element and its descendants
@@ -123,6 +124,8 @@ func (f *field) choose(zone *time.Location, noted string) (unreadable string) {
 		return "lists whose elements are not ids"
 	case f.tick != 0 && e.Type.V == format.Int64:
 		f.cell = durations(f.cell, f.tick)
+	default:
+		f.numbers = numberKindOf(e)
 	}
 	return ""
 }

@@ -81,7 +81,8 @@ func (t *ImageTable) Each(columns []string, each func([]grid.Cell) error) (err e
 			return err
 		}
 		for i, name := range columns {
-			selected[i] = cells[t.index(name)]
+			cell := &cells[t.index(name)]
+			selected[i] = grid.Cell{Text: cell.String(), Number: cell.Number}
 		}
 		if err := each(selected); err != nil {
 			return fmt.Errorf("row %d: %w", t.r.row, err)

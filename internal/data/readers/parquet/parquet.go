@@ -1,7 +1,7 @@
-// Package parquet reads the rows of a Parquet file, or of a directory of Parquet files, as text
-// cells such as 1249.5, true and 2026-03-04. OpenTable is the entry point. Only one page and the
-// dictionary of each column are held in memory. Lists of numbers are joined with spaces; other
-// nested columns are not supported. OpenImages reads files that contain images.
+// Package parquet reads the rows of a Parquet file, or of a directory of Parquet files, as cells
+// with a number, or with a text such as true and 2026-03-04. OpenTable is the entry point. Only one
+// page and the dictionary of each column are held in memory. Lists of numbers are joined with
+// spaces; other nested columns are not supported. OpenImages reads files that contain images.
 //
 // Metadata is decoded by parquet-go, and pages are decompressed by the usual libraries. Page
 // decoding is implemented here, because parquet-go's reader allocates whatever size a page declares
@@ -117,7 +117,7 @@ func (r *reader) next() (line int, cells []grid.Cell, err error) {
 		if c.field == nil {
 			continue
 		}
-		if r.cells[i], err = c.cell(); err != nil {
+		if err := c.read(&r.cells[i]); err != nil {
 			return 0, nil, fmt.Errorf("row %d, column %.80q: %w", r.row, c.field.name, err)
 		}
 		if c.field.raw {

@@ -250,8 +250,11 @@ func (t *Table) Next() (line int, cells []grid.Cell, err error) {
 		if err != nil {
 			return 0, nil, p.wrapError(err)
 		}
-		for i, cell := range cells {
-			t.cells[p.columns[i]] = cell
+		if !t.Folder { // the table's columns are those of its only part
+			return line, cells, nil
+		}
+		for i := range cells {
+			t.cells[p.columns[i]] = cells[i]
 		}
 		return p.before + line, t.cells, nil
 	}

@@ -71,6 +71,8 @@ type Config struct {
 	keepWaiting, keepPending bool
 	// streamBaskets is set by StreamBaskets.
 	streamBaskets bool
+	// reuseRows is set by ReuseRows.
+	reuseRows bool
 	// stored is set by WithStoredTimes.
 	stored StoredTimes
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
@@ -166,6 +168,12 @@ func KeepWaiting(c Config) Config {
 // then arrive in file order, and are not held in memory.
 func StreamBaskets(c Config) Config {
 	c.streamBaskets = true
+	return c
+}
+
+// ReuseRows returns options under which a row is valid only until the callback returns.
+func ReuseRows(c Config) Config {
+	c.reuseRows = true
 	return c
 }
 

@@ -29,6 +29,7 @@ func (p Parser) ReadTable(
 			return validate.Skipped{}, usererr.WithKind(err, validate.ErrMissingColumn)
 		}
 	}
+	f.keepNumbersTyped()
 	return f.readAll(f.readRow, each)
 }
 
@@ -41,6 +42,8 @@ type tableReader struct {
 	part    partRead
 
 	texts []string // the fields of the current line; nil if it cannot be split
+
+	shortcuts []shortcut // one for each field
 
 	joins []timeJoin
 
@@ -93,6 +96,7 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 	f.skipUnread()
 	f.findTimeFields()
 	f.sniff()
+	f.findShortcuts()
 	f.setLayout()
 	f.identifiers = newIdentifierReader(&f.fields, t)
 	f.checker.Line = &t.Line
@@ -118,26 +122,50 @@ func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 			_ = f.setText(row, k, "")
 		}
 	}
-	for i, text := range texts {
-		if k := f.columns[i]; k >= 0 {
-			if f.schema.Columns[k].Search && f.marksNoSearch(text) {
-				text = ""
-			}
-			err = f.setText(row, k, text)
-		} else if i == f.image {
-			err = f.setImage(row, text)
-		}
-		if err != nil {
-			break
-		}
-	}
-	if err == nil {
+	if err = f.setFields(row, texts); err == nil {
 		err = f.finishRow(row)
 	}
 	if err = f.badRow(line, err); err != nil {
 		f.table.discardRow()
 	}
 	return line, row, f.table.addHeaderHint(f.table.addFormulaHint(err, f.columns))
+}
+
+// setFields reads the fields of a line into a row, up to the first error.
+func (f *tableReader) setFields(row schemas.Row, texts []string) error {
+	values := f.table.values
+	for i, text := range texts {
+		s := &f.shortcuts[i]
+		switch {
+		case s.kind == numberShortcut && f.setNumber(row, s, text, values[i]):
+		case s.kind == wordShortcut && f.setWord(row, s, text):
+		case s.kind == idShortcut && f.setID(row, s, text):
+		default:
+			if err := f.setField(row, i, validate.Printed(text, values[i])); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// setField reads any cell of field i.
+func (f *tableReader) setField(row schemas.Row, i int, text string) error {
+	k := f.columns[i]
+	switch {
+	case k < 0 && i == f.image:
+		return f.setImage(row, text)
+	case k < 0:
+		return nil
+	case f.schema.Columns[k].Search && f.marksNoSearch(text):
+		text = ""
+	}
+	faults := len(f.faults)
+	err := f.setText(row, k, text)
+	if s := &f.shortcuts[i]; s.kind == wordShortcut && err == nil && len(f.faults) == faults {
+		s.learnWord(row, text)
+	}
+	return err
 }
 
 const (

@@ -293,6 +293,7 @@ func (f *tableReader) nextLine() (line int, texts []string, err error) {
 	err = h.fill(group, cells)
 	for i, field := range f.inheritedFields {
 		texts[field] = CellText(cells[i])
+		f.table.values[field] = plainValue(texts[field])
 	}
 	return line, texts, f.inheritError(line, err)
 }

@@ -3,6 +3,7 @@ package parse
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strings"
 
 	"choir.example/internal/data/dialects"
@@ -27,32 +28,54 @@ type numberParser struct {
 var tens = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13,
 	1e14, 1e15}
 
+// maxShort is the number of digits that a float64 always holds exactly.
+const maxShort = len(tens) - 1
+
 // parseShortNumber parses a number of up to 15 digits with at most one point. Most numbers in data
 // files have this form. It is many times as fast as strconv.ParseFloat and gives the same result,
 // because it only divides one exact float64 by another.
 func parseShortNumber(text string) (x float64, ok bool) {
-	if len(text) > len(tens) {
+	if len(text) > maxShort+1 {
 		return 0, false
 	}
-	digits, decimals, whole := 0, -1, int64(0)
+	point, whole := -1, int64(0)
 	for i := range len(text) {
-		switch b := text[i]; {
-		case IsDigit(b):
-			whole = 10*whole + int64(b-'0')
-			digits++
-		case b == '.' && decimals < 0:
-			decimals = digits
-		default:
+		if digit := text[i] - '0'; digit <= 9 {
+			whole = 10*whole + int64(digit)
+		} else if text[i] == '.' && point < 0 {
+			point = i
+		} else {
 			return 0, false
 		}
 	}
-	if digits == 0 || digits == len(tens) {
-		return 0, false
+	if point < 0 {
+		return float64(whole), len(text) > 0 && len(text) <= maxShort
 	}
-	if decimals < 0 {
-		return float64(whole), true
+	return float64(whole) / tens[len(text)-1-point], len(text) > 1
+}
+
+// plainValue parses a number below 1e15 as programs write it: an optional minus, and digits with at
+// most one point before the last. It returns NaN for any other text.
+func plainValue(text string) float64 {
+	const maxLength = len("0.00000012345678901234567")
+	if text == "" || !IsDigit(text[len(text)-1]) {
+		return math.NaN()
 	}
-	return float64(whole) / tens[digits-decimals], true
+	// A branch on the sign would often be mispredicted.
+	var minus uint64
+	if text[0] == '-' {
+		minus = 1
+	}
+	text = text[minus:]
+	x, ok := parseShortNumber(text)
+	if !ok && len(text) > maxShort && len(text) <= maxLength && IsPlainNumber(text) &&
+		strings.Contains(text[:maxShort+1], ".") {
+		ok = schemas.ParseNumber(text, &x) == nil
+	}
+	if !ok {
+		return math.NaN()
+	}
+	return math.Float64frombits(math.Float64bits(x) | minus<<63)
 }
 
 // IsPlainNumber reports whether a text consists of digits and at most one point.
@@ -155,14 +178,15 @@ func (n *numberParser) grouped(text string) (string, error) {
 // separator: one to three digits that do not start with 0, followed by groups of exactly three
 // digits.
 func inGroups(text string, between rune) bool {
-	groups := strings.Split(strings.TrimLeft(text, "+-"), string(between))
-	for i, g := range groups {
-		if strings.Trim(g, "0123456789") != "" || i > 0 && len(g) != 3 || i == 0 &&
-			(len(g) < 1 || len(g) > 3 || g[0] == '0') {
+	groups := 0
+	for g := range strings.SplitSeq(strings.TrimLeft(text, "+-"), string(between)) {
+		if groups > 0 && len(g) != 3 || groups == 0 && (len(g) < 1 || len(g) > 3 || g[0] == '0') ||
+			strings.ContainsFunc(g, func(r rune) bool { return r < '0' || r > '9' }) {
 			return false
 		}
+		groups++
 	}
-	return len(groups) > 1
+	return groups > 1
 }
 
 // joinGroups removes unambiguous thousands separators: spaces of any width, and apostrophes.

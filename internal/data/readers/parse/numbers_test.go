@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"testing"
@@ -25,6 +26,22 @@ func TestShortNumbers(t *testing.T) {
 		want, err := strconv.ParseFloat(text, 64)
 		if x, ok := parseShortNumber(text); err != nil || !ok || x != want {
 			t.Fatalf("%q is read as %v, want %v (%v)", text, x, want, err)
+		}
+	}
+}
+
+func TestPlainValues(t *testing.T) {
+	for _, text := range []string{"", "-", "--1", "5.", "-.", "+1", "1e3", "1-1", "1234567890123456",
+		"1234567890123456.5"} {
+		if x := plainValue(text); !math.IsNaN(x) {
+			t.Errorf("%q is read as %v", text, x)
+		}
+	}
+	for _, text := range []string{"0", "-0", "-0.0", "-.5", "-12.25", "999999999999999",
+		"-0.30000000000000004", "123456789012345.67"} {
+		want, _ := strconv.ParseFloat(text, 64)
+		if x := plainValue(text); math.Float64bits(x) != math.Float64bits(want) {
+			t.Errorf("%q is read as %v", text, x)
 		}
 	}
 }

@@ -7,7 +7,8 @@
 //     Decoder returns, and json.go reads JSON objects.
 //   - csv_columns.go matches the header to the schema.
 //   - inherit.go fills empty cells from the first line of their group.
-//   - csv.go converts each record to a row, and fields.go parses each value.
+//   - csv.go converts each record to a row, and fields.go parses each value. shortcuts.go reads
+//     the most common cells directly.
 //   - rows.go delivers the valid rows and counts the invalid ones.
 //   - omitted.go reports the rows that are not delivered.
 //   - validation.go calls package validate to accept or reject the file as a whole.

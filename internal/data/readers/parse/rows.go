@@ -44,6 +44,7 @@ type rowReader struct {
 	lacksKey   string // the first key column that is empty in the current row; see finishRow
 	pending    pendingRows
 
+	spare    schemas.Row  // the memory of every row; nil unless rows are reused
 	ends     []endCell    // cells of the current row that are parsed last
 	inherits *inheritance // nil if no column inherits
 
@@ -99,6 +100,8 @@ func (f *rowReader) readAll(
 			}
 			return g.Add(line, row)
 		}
+	} else if f.fields.config.reuseRows {
+		f.spare = make(schemas.Row, f.places[len(f.schema.Columns)])
 	}
 	for {
 		line, row, err := next()
@@ -229,7 +232,11 @@ func (f *rowReader) newRow() schemas.Row {
 	f.ends, f.lacksKey, f.pending.cell = f.ends[:0], "", ""
 	f.lacksOwner = false
 	f.aliases = ""
-	row := make(schemas.Row, f.places[len(f.schema.Columns)])
+	row := f.spare
+	clear(row)
+	if row == nil {
+		row = make(schemas.Row, f.places[len(f.schema.Columns)])
+	}
 	if f.fields.config.Unlabelled {
 		row[f.places[f.label]] = math.NaN()
 	}

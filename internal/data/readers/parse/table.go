@@ -28,13 +28,15 @@ type Table struct {
 	Line      int // line on which the most recently read row starts
 	limit     *grid.Bounded
 	quotes    *bareQuotes
-	csv       *csv.Reader
+	csv       *recordReader
 	head      []byte // the first complete lines, starting with the header
 	// `numbers` holds the next row number expected in each unnamed column, or 0 before the first
 	// row. It is used to check that these columns contain only row numbers.
 	numbers []int
 	indexes []int      // columns whose names identify them as row numbers
 	typed   *typedRows // nil for CSV
+	// values holds the plainValue of each field of the last row, so that no number is parsed twice.
+	values []float64
 
 	whole bool // true if head contains the whole file
 	asIs  bool // see Config.AsIs
@@ -115,7 +117,7 @@ func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 		rest = t.rewinder
 	}
 	t.startRecords(rest, rowLimit(s))
-	header, err := t.csv.Read()
+	header, err := t.csv.read()
 	if errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s:1: the file is empty", name)
 	}
@@ -151,18 +153,12 @@ func (t *Table) setHeader(header []string) {
 	t.numbers = make([]int, len(t.Header))
 }
 
-func newRecords(r io.Reader, comma rune) *csv.Reader {
-	records := csv.NewReader(r)
-	records.Comma, records.ReuseRecord, records.FieldsPerRecord = comma, true, -1
-	return records
-}
-
 // recordsIn iterates over the CSV records in text, skipping malformed ones.
 func recordsIn(text []byte, comma rune) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		r := newRecords(newBareQuotes(bytes.NewReader(text), comma, len(text)), comma)
 		for {
-			fields, err := r.Read()
+			fields, err := r.read()
 			if err == nil && !yield(fields) || err != nil && !errors.As(err, new(*csv.ParseError)) {
 				return
 			}
@@ -206,12 +202,13 @@ func (t *Table) Next() (line int, fields []string, err error) {
 		}
 	}
 	t.first = cmp.Or(t.first, t.Line)
+	t.parseValues(fields)
 	if err := t.checkRepeatedHeader(fields); err != nil {
 		t.noRow = true
 		return t.Line, nil, t.badRow(err)
 	}
 	if t.totals != nil && !isBlank(fields) {
-		if err := t.totals.Row(fields); err != nil {
+		if err := t.totals.Row(fields, t.values); err != nil {
 			t.noRow = true
 			return t.Line, nil, t.badRow(err)
 		}
@@ -234,6 +231,17 @@ func (t *Table) Next() (line int, fields []string, err error) {
 		}
 	}
 	return t.Line, fields, nil
+}
+
+func (t *Table) parseValues(fields []string) {
+	t.values = slices.Grow(t.values[:0], len(fields))[:len(fields)]
+	for i, text := range fields {
+		if text == validate.Unprinted && t.typed != nil && t.typed.isKeptTyped(i) {
+			t.values[i] = t.typed.values[i]
+		} else {
+			t.values[i] = plainValue(text)
+		}
+	}
 }
 
 // end handles the error that stopped the reading of rows, usually io.EOF. It normally returns that
@@ -260,9 +268,9 @@ func (t *Table) record() (fields []string, err error) {
 	}
 	t.limit.NextRecord()
 	if t.rewinder != nil {
-		t.rewinder.advance(t.csv.InputOffset())
+		t.rewinder.advance(t.csv.offset())
 	}
-	fields, err = t.csv.Read()
+	fields, err = t.csv.read()
 	if errors.Is(err, io.EOF) {
 		return nil, io.EOF
 	}
@@ -301,10 +309,7 @@ func isBlank(fields []string) bool {
 }
 
 // recordLine returns the line on which the most recently read row starts.
-func (t *Table) recordLine() int {
-	line, _ := t.csv.FieldPos(0)
-	return t.before + line
-}
+func (t *Table) recordLine() int { return t.before + t.csv.line }
 
 func (t *Table) badRow(err error) error {
 	t.discardRow()

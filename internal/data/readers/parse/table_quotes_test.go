@@ -18,7 +18,7 @@ func TestBareQuotes(t *testing.T) {
 		quotes := newBareQuotes(r, ',', len(text))
 		records := newRecords(quotes, ',')
 		for _, row := range want {
-			got, err := records.Read()
+			got, err := records.read()
 			quotes.restore(got)
 			if (err != nil) != (row == nil) || err == nil && !slices.Equal(got, row) {
 				t.Errorf("%q, %v; want %q", got, err, row)

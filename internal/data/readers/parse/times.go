@@ -144,7 +144,10 @@ func (f *timeParser) observe(c *schemas.Column, x float64) (float64, error) {
 }
 
 // isPlausible is false for a missing time, a placeholder or a count.
-func isPlausible(t time.Time) bool { return t.Year() >= 1980 && t.Year() < 2100 }
+func isPlausible(t time.Time) bool {
+	year := t.Year()
+	return year >= 1980 && year < 2100
+}
 
 func (f *timeParser) warnings(now time.Time) (all []string) {
 	const maxOffset = 14 * time.Hour // a local time without a zone can be this far ahead of UTC

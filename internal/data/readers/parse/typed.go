@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,10 +35,15 @@ type typedRows struct {
 	durationsIn []int
 	// datesIn lists the columns in which the schema reads a number as a serial date.
 	datesIn []int
-	ahead   []typedRow
-	whole   bool // true if readAhead reached the end of the file
-	last    typedRow
-	spool   *grid.Spool // holds a copy of a stream; nil if the file allows random access
+	// keepsTyped is true for the columns whose typed numbers become validate.Unprinted. `values` has
+	// those numbers for the last row read, and NaN for its other cells.
+	keepsTyped []bool
+	values     []float64
+
+	ahead []typedRow
+	whole bool // true if readAhead reached the end of the file
+	last  typedRow
+	spool *grid.Spool // holds a copy of a stream; nil if the file allows random access
 	// `flags` records which of the file's columns seem to contain rounded numbers, or formulas that
 	// were never calculated.
 	flags []cellFlags
@@ -254,6 +260,10 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 	return r.last.line, r.last.fields, nil
 }
 
+func (r *typedRows) isKeptTyped(field int) bool {
+	return field < len(r.values) && !math.IsNaN(r.values[field])
+}
+
 func (r *typedRow) isNumber(field int) bool { return field < len(r.number) && r.number[field] }
 
 func (r *typedRow) pad(width int) {
@@ -265,18 +275,31 @@ func (r *typedRows) read(row *typedRow) error {
 	if errors.Is(err, io.EOF) {
 		return io.EOF
 	}
-	*row = typedRow{line, row.fields[:0], row.number[:0], row.flagged[:0]}
-	bytes := len(cells)
-	for i, cell := range cells {
+	n := len(cells)
+	*row = typedRow{line, slices.Grow(row.fields[:0], n)[:n], slices.Grow(row.number[:0], n)[:n],
+		row.flagged[:0]}
+	r.values = slices.Grow(r.values[:0], n)[:n]
+	bytes := n
+	for i := range cells {
+		cell := &cells[i]
+		row.number[i] = cell.Number
+		if cell.Unprinted && i < len(r.keepsTyped) && r.keepsTyped[i] {
+			row.fields[i] = validate.Unprinted
+			r.values[i] = cell.Value
+			bytes++
+			continue
+		}
+		text := cell.String()
 		if cell.Number && r.comma {
-			cell.Text = strings.Replace(cell.Text, ".", ",", 1)
+			text = strings.Replace(text, ".", ",", 1)
 		}
 		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 || cell.Duration != 0 ||
 			cell.From1904 {
-			row.flagged = append(row.flagged, flaggedCell{i, cell})
+			row.flagged = append(row.flagged, flaggedCell{i, *cell})
 		}
-		row.number = append(row.number, cell.Number)
-		row.fields, bytes = append(row.fields, cell.Text), bytes+len(cell.Text)
+		row.fields[i] = text
+		r.values[i] = math.NaN()
+		bytes += len(text)
 	}
 	if err = cmp.Or(err, r.allowance.Spend(int64(bytes))); err != nil {
 		return r.wrapError(err)

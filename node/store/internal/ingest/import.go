@@ -110,6 +110,7 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 	im.watchZones(&src)
 	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
 	src.CSV.Review = im.fileValidator()
+	src.CSV = readers.ReuseRows(src.CSV)
 	in := NewInput(ctx, r, &src)
 	return im.importRows(ctx, &src, func(f *fileWriter) (validate.Skipped, error) {
 		src.CSV.Omitted = new(f.omit)

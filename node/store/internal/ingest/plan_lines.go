@@ -211,6 +211,7 @@ func (p *planner) dayOf(row schemas.Row) int64 {
 
 func (s *pass) addIncoming() error {
 	s.foundBits = 16 * uint64(s.in.total()+1)
+	hasStored := len(s.tx.Base().Blocks) > 0
 	for n := range s.in.total() {
 		if s.settled.has(n) {
 			continue
@@ -224,7 +225,9 @@ func (s *pass) addIncoming() error {
 			continue
 		}
 		l[lineRow] |= uint64(n) << 16
-		s.found.add(int(l[lineRecord] % s.foundBits))
+		if hasStored {
+			s.found.add(int(l[lineRecord] % s.foundBits))
+		}
 		if err := s.lines.Add(sorter.Record(l)); err != nil {
 			return err
 		}
