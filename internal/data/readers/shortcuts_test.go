@@ -46,11 +46,11 @@ func checkTranscripts(t *testing.T, got, want string) {
 }
 
 func TestShortcutsChangeNothing(t *testing.T) {
-	const columns = `"columns":[{"name":"key","key":true},
-		{"name":"who","kind":"id","hashed":true,"owner":true},
+	const columns = `"columns":[{"name":"key","kind":"key","key":true},
+		{"name":"who","kind":"id","hashed":true,"owner":true,"min":1,"max":1e15},
 		{"name":"town","kind":"category","categories":["a","b","NA","77"]},
 		{"name":"open","kind":"category","categories":["a","b"],"open":true},
-		{"name":"item","kind":"id","categories":["a","b","77"]},
+		{"name":"item","kind":"id","categories":["a","b","77"],"min":1,"max":3},
 		{"name":"price","kind":"numeric","min":-9,"max":9},
 		{"name":"share","kind":"numeric","min":0,"max":1,"percent":true},
 		{"name":"paid","kind":"boolean"}]}`
