@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
 )
 
 // This file measures how well a single column predicts the label on the sampled rows.
@@ -106,11 +107,11 @@ func (t *target) explainedBy(p *profile) float64 {
 	if t.rows < minSampleRows {
 		return 0
 	}
-	groups := wordGroups(p.sample)
-	present := make([]int, len(groups))
-	for i, group := range groups {
-		present[i] = min(group, 1)
+	present := make([]int, len(p.sample))
+	for i, text := range p.sample {
+		present[i] = min(len(text), 1)
 	}
+	var groups []int
 	switch p.column.Kind {
 	case schemas.Numeric:
 		groups = numberGroups(p.sampled(schemas.Numeric))
@@ -118,8 +119,23 @@ func (t *target) explainedBy(p *profile) float64 {
 	// misleading, because duplicate texts would trivially predict the label.
 	case schemas.Time, schemas.Text:
 		groups = present
+	default:
+		groups = wordGroups(p.sample)
 	}
 	return max(t.explained(present, .1), t.explained(groups, .1), t.explained(groups, 10))
+}
+
+// pairsOf numbers each row's pair of group and class. The numbers are less than the number of rows.
+func (t *target) pairsOf(groups []int) []int32 {
+	classes := slices.Max(t.class) + 2 // including -1
+	pairs := make([]int32, len(groups))
+	if (slices.Max(groups)+1)*classes > len(groups) {
+		return series.DenseIDs(len(groups), func(i int) int { return groups[i]*classes + t.class[i] + 1 })
+	}
+	for i, group := range groups {
+		pairs[i] = int32(group*classes + t.class[i] + 1)
+	}
+	return pairs
 }
 
 // explained returns the fraction of the label's variance that is explained by dividing the rows
@@ -131,13 +147,15 @@ func (t *target) explained(groups []int, prior float64) float64 {
 	// vectors, and M the mean label vector of all rows. `square` is the dot product S·S, and
 	// `overlap` is S·M.
 	type group struct{ rows, square, overlap float64 }
-	all, sums, meanSquare := make([]group, len(groups)+1), map[[2]int]float64{}, 0.
+	all, meanSquare := make([]group, len(groups)+1), 0.
+	pairs := t.pairsOf(groups)
+	sums := make([]float64, len(pairs))
 	for _, sum := range t.sums {
 		meanSquare += sum * sum / (t.rows * t.rows)
 	}
 	for i, class := range t.class {
 		if class >= 0 {
-			g, y, key := &all[groups[i]], t.value[i], [2]int{groups[i], class}
+			g, y, key := &all[groups[i]], t.value[i], pairs[i]
 			g.rows++
 			g.square += y * (2*sums[key] + y)
 			g.overlap += y * t.sums[class] / t.rows
@@ -150,7 +168,7 @@ func (t *target) explained(groups []int, prior float64) float64 {
 			continue
 		}
 		g, y, mean := all[groups[i]], t.value[i], t.sums[class]/t.rows
-		others, weight := sums[[2]int{groups[i], class}]-y, g.rows-1+prior
+		others, weight := sums[pairs[i]]-y, g.rows-1+prior
 		square := g.square - y*(2*others+y) + 2*prior*(g.overlap-y*mean) + prior*prior*meanSquare
 		loss += y*y - 2*y*(others+prior*mean)/weight + square/(weight*weight)
 		variance += y*y - 2*y*mean + meanSquare

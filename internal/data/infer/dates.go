@@ -128,18 +128,46 @@ func (d *drafter) followsCustomer(when *profile) bool {
 			func(p *profile) bool { return d.namesCustomers(p) && d.spansTimes(p, when) })
 }
 
+// recordTime keeps the time that candidate t has just read from a recorded row.
+func (p *profile) recordTime(t *candidate, text string) {
+	switch {
+	case t.rejected || t.ambiguity != nil:
+		p.times = nil
+	case p.recorded != nil && !p.recorded.full && !schemas.IsBlank(text):
+		for len(p.times) < *p.row {
+			p.times = append(p.times, math.NaN())
+		}
+		p.times = append(p.times, p.parsed[0])
+	}
+}
+
+// timesOf returns each of the column's cells as a value of a time column, or NaN.
+func (d *drafter) timesOf(p *profile) []float64 {
+	if p.times != nil {
+		for len(p.times) < d.logged {
+			p.times = append(p.times, math.NaN())
+		}
+		return p.times
+	}
+	cells, s := d.cells(p), p.candidate(schemas.Time).schema
+	times := make([]float64, len(cells))
+	for i, text := range cells {
+		if text == "" || p.probe.Read(s, text, times[i:i+1]) != nil {
+			times[i] = math.NaN()
+		}
+	}
+	return times
+}
+
 // instants returns the Unix time of each of the column's cells, or NaN for an empty cell.
 func (d *drafter) instants(p *profile) []float64 {
 	if p.instants != nil {
 		return p.instants
 	}
-	cells, s := d.cells(p), p.candidate(schemas.Time).schema
-	p.instants = make([]float64, len(cells))
-	for i, text := range cells {
-		if x := p.instants[i : i+1]; text == "" || p.probe.Read(s, text, x) != nil {
-			x[0] = math.NaN()
-		} else {
-			x[0] = float64(schemas.StoredTime(x[0]).Unix())
+	p.instants = slices.Clone(d.timesOf(p))
+	for i, x := range p.instants {
+		if !math.IsNaN(x) {
+			p.instants[i] = float64(schemas.StoredTime(x).Unix())
 		}
 	}
 	return p.instants

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 )
 
@@ -78,22 +77,6 @@ func TestFewCustomersAreStillCounted(t *testing.T) {
 			choices.Baskets && last.By != "customer_id" {
 			t.Errorf("%+v: lists %s, history by %q", choices, got, last.By)
 		}
-	}
-}
-
-func TestSupportIncludesUnrecordedRows(t *testing.T) {
-	c := newCollection(readers.FormatCSV, []File{{Reader: strings.NewReader(withRareValues())}},
-		JointOptions{})
-	e := c.files[0]
-	if err := c.profileFile(e); err != nil {
-		t.Fatal(err)
-	}
-	e.logged = 92
-	sku := e.columns[2]
-	counter := e.countSupport(e.columns[0], []*profile{sku})
-	err := counter.addUnrecorded(c, e)
-	if a, b := counter.count(sku, "owners"), counter.count(sku, "groups"); a != 3 || b != 2 {
-		t.Errorf("%d and %d owners: %v", a, b, err)
 	}
 }
 

@@ -7,7 +7,7 @@
 // chooses the time column, and choices.go and overrides.go let the caller decide. [FromFiles]
 // infers one schema, called a joint draft, for the files of several nodes (joint*.go). history.go
 // chooses the history features, and forecast*.go those of series. recommender.go drafts purchase
-// logs, and events*.go event logs.
+// logs, and events*.go event logs. onepass.go profiles and checks a large file in one pass.
 //
 // A schema is sent to every node, so a draft omits values that may be personal data (personal.go).
 // disclosure.go decides which values may leave their owner, and withhold.go applies it to drafts.
@@ -109,6 +109,7 @@ func FromFile(
 // drafter, which must not have read any rows.
 func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, error) {
 	how := blank.how
+	blank.counted = map[string]bool{}
 	start, stuck := r.Seek(0, io.SeekCurrent)
 	rewind := func() bool {
 		if stuck == nil {
@@ -117,17 +118,20 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 		return stuck == nil
 	}
 	// The loop terminates, because the file is reread only after another format option has been
-	// detected.
+	// detected, or another column has been contradicted.
 	for {
 		d := blank
 		d.how, d.byName = how, map[string]int{}
+		d.unrecorded = newSupportCounter(d.plan)
 		err := d.read(f, r)
+		blank.along = nil
 		d.inherits.firsts = nil
 		if err != nil {
 			return nil, err
 		}
 		var changed bool
-		if how, changed = d.settings(); !changed || !rewind() {
+		how, changed = d.settings()
+		if contradicted := d.contradictedColumns(); !changed && !contradicted || !rewind() {
 			return &d, nil
 		}
 	}
@@ -158,9 +162,20 @@ type drafter struct {
 	skipped     validate.Skipped
 	keepsValues bool     // whether the profiles record their values
 	logged      int      // number of rows whose values are recorded
-	afterRow    func()   // if not nil, is called after each row
+	logIsFull   bool     // whether later rows are not recorded
+	logLimit    int      // replaces maxLogBytes unless it is 0
 	person      *profile // the column that seems to say whom a row is about, or nil
 	isJSON      bool     // whether the file is in JSON Lines format
+
+	onlyHead bool            // whether only the first rows are read; see headRows
+	large    bool            // whether a file of the draft is large, and all can be read again
+	counted  map[string]bool // the columns that only seemed to be measurements
+	// along, if not nil, may read the rows of a CSV file as they are profiled.
+	along      func(parse.SharedRows) error
+	plan       *supportPlan
+	unrecorded *supportCounter // follows the plan in the rows after the recorded ones; may be nil
+	badRows    validate.BadRowLimit
+	end        error // the error that ended the rows, usually io.EOF
 
 	// These fields record each row's position in the file, and the invalid cells that were skipped.
 	// They are used only if keepsValues is true.
@@ -174,6 +189,7 @@ type drafter struct {
 func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 	parser := readers.NewParser(d.how)
 	parser.Decoding = &d.decoding
+	d.badRows = validate.BadRowLimit{Max: d.how.SkipBad}
 	defer func() { err = parser.Decoding.Explain(err) }()
 	switch f, r = f.Detect(r); f {
 	case readers.FormatCSV:
@@ -189,7 +205,7 @@ func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 		return fmt.Errorf("%s has no rows", d.name)
 	}
 	for _, p := range d.columns {
-		p.resize(min(d.rows, d.sampleSize()))
+		p.finish(min(d.rows, d.sampleSize()))
 	}
 	return err
 }
@@ -413,9 +429,11 @@ func (d *drafter) add(name string, among int) *profile {
 		p.pending, p.pendingRows = d.choices.Pending, map[string]int{}
 	}
 	if d.keepsValues {
-		p.recorded, p.row = &valueLog{full: d.logged < d.rows}, &d.rows
+		p.recorded, p.row = &valueLog{full: d.logIsFull}, &d.rows
 		p.probe.AddMissing(d.outlierWords(name))
 	}
+	p.mayBeMeasurement = d.allowsMeasurement(p)
+	d.unrecorded.watch(p)
 	return p
 }
 
@@ -465,48 +483,78 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(p *profile) bool { return p.name == "" })
 	d.findTimesOfDayIn(t, columns)
-	return d.readRows(func() (int, schemas.Row, error) {
+	var written, filled []string
+	read := func() error {
 		line, fields, err := t.Next()
 		if errors.Is(err, io.EOF) {
 			markUnreadable(t, columns)
 		}
 		if err != nil {
-			return line, nil, err
-		}
-		d.line = line
-		d.joinFields(fields, columns)
-		d.inherits.fill(func(name string) (any, bool) {
-			at := d.byName[name]
-			return fields[at], columns[at].isEmpty(fields[at])
-		}, func(name string, v any) { fields[d.byName[name]] = parse.CellText(v) })
-		for i, text := range fields {
-			if columns[i].name != "" {
-				columns[i].observe(text)
-			}
-		}
-		return line, nil, nil
-	})
-}
-
-// readRows reads all rows, skipping up to how.SkipBad invalid rows.
-func (d *drafter) readRows(next func() (int, schemas.Row, error)) error {
-	limit := validate.BadRowLimit{Max: d.how.SkipBad}
-	var skipped validate.Skipped
-	for {
-		d.sampleRow()
-		_, _, err := next()
-		if errors.Is(err, io.EOF) {
-			d.skipped = skipped
-			return nil
-		}
-		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) {
-			if err = limit.Add(bad, err, &skipped); err == nil {
-				continue
-			}
-		}
-		if err != nil {
 			return err
 		}
+		d.line = line
+		written = fields
+		filled = append(filled[:0], fields...)
+		d.observeFields(filled, columns)
+		return nil
+	}
+	if d.along != nil && t.Separator != 0 {
+		err := d.along(parse.SharedRows{Table: t, Next: func() (int, []string, error) {
+			d.readRow(read)
+			if d.skipped.Rows > 0 || d.end != nil && !errors.Is(d.end, io.EOF) {
+				return 0, nil, errInvalidRow
+			}
+			if d.end != nil {
+				return 0, nil, io.EOF
+			}
+			return d.line, written, nil
+		}})
+		if err != nil {
+			return fmt.Errorf("read %s: %w", d.name, err)
+		}
+	}
+	return d.readRows(read)
+}
+
+// observeFields completes a table's row in place, and adds it to the profiles of its fields.
+func (d *drafter) observeFields(fields []string, columns []*profile) {
+	d.joinFields(fields, columns)
+	d.inherits.fill(func(name string) (any, bool) {
+		at := d.byName[name]
+		return fields[at], columns[at].isEmpty(fields[at])
+	}, func(name string, v any) { fields[d.byName[name]] = parse.CellText(v) })
+	for i, text := range fields {
+		if columns[i].name != "" {
+			columns[i].observe(text)
+		}
+	}
+}
+
+// readRows reads the remaining rows. `read` adds one row to the profiles.
+func (d *drafter) readRows(read func() error) error {
+	for d.end == nil {
+		d.readRow(read)
+	}
+	if errors.Is(d.end, io.EOF) {
+		return nil
+	}
+	return d.end
+}
+
+// readRow reads one row, which it skips if it is among the first how.SkipBad invalid ones. It sets
+// d.end if there is no further row.
+func (d *drafter) readRow(read func() error) {
+	if d.onlyHead && d.rows >= d.headRows() {
+		d.end = io.EOF
+		return
+	}
+	d.sampleRow()
+	err := read()
+	if err == nil {
 		d.finishRow()
+	} else if bad, ok := errors.AsType[*validate.BadRow](err); ok {
+		d.end = d.badRows.Add(bad, err, &d.skipped)
+	} else {
+		d.end = err
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"choir.example/internal/data/dialects"
@@ -98,8 +99,7 @@ func (d *drafter) askAboutEqualTimes(visitor, when *profile, out *Draft) {
 		visitor string
 		at      float64
 	}
-	visitors, times, purchases := d.cells(visitor), d.cells(when), d.purchaseRows()
-	s, at := when.candidate(schemas.Time).schema, make([]float64, 1)
+	visitors, times, purchases := d.cells(visitor), d.timesOf(when), d.purchaseRows()
 	var events, unordered, row int
 	for _, end := range append(slices.Clip(d.fileEnds), len(visitors)) {
 		var direction schemas.Direction[string]
@@ -107,10 +107,10 @@ func (d *drafter) askAboutEqualTimes(visitor, when *profile, out *Draft) {
 		equal := 0
 		for ; row < min(end, len(visitors)); row++ {
 			// drafter.instants would drop fractions of a second.
-			if visitors[row] == "" || times[row] == "" || when.probe.Read(s, times[row], at) != nil {
+			if visitors[row] == "" || math.IsNaN(times[row]) {
 				continue
 			}
-			now := moment{visitors[row], at[0]}
+			now := moment{visitors[row], times[row]}
 			direction.Add(now.visitor, now.at)
 			events++
 			if hasOrder, seen := bought[now]; seen && !(hasOrder && purchases[row]) {

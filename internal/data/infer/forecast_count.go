@@ -96,6 +96,7 @@ func (d *drafter) addCount(name string) error {
 		p.recorded.full = row >= d.logged
 		p.observe("1")
 	}
+	p.finish(0)
 	p.sample = slices.Repeat([]string{"1"}, len(d.columns[0].sample))
 	return nil
 }

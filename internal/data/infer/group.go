@@ -182,7 +182,12 @@ type repeat struct{ row, first int }
 
 // repeatsIn returns the rows that repeat an earlier cell. Empty cells do not count.
 func repeatsIn(cells []string) (repeats []repeat) {
-	firsts := map[string]int{}
+	distinct, all := countCells(cells)
+	if distinct == all {
+		return nil
+	}
+	repeats = make([]repeat, 0, all-distinct)
+	firsts := make(map[string]int, distinct)
 	for row, text := range cells {
 		if first, seen := firsts[text]; seen {
 			repeats = append(repeats, repeat{row, first})

@@ -83,6 +83,7 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 // instants returns a column's Unix times in all files. Those that history cannot use are NaN.
 func (c *collection) instants(column *sharedColumn) (times []float64) {
 	for i, e := range c.files {
+		times = slices.Grow(times, e.logged)
 		if column.in[i] == nil {
 			times = append(times, slices.Repeat([]float64{math.NaN()}, e.logged)...)
 			continue
@@ -101,7 +102,7 @@ func (c *collection) instants(column *sharedColumn) (times []float64) {
 func (c *collection) cells(column *sharedColumn) (cells []string) {
 	for i, e := range c.files {
 		if p := column.in[i]; p != nil {
-			cells = append(cells, e.cells(p)...)
+			cells = e.appendCells(cells, p)
 		} else {
 			cells = append(cells, make([]string, e.logged)...)
 		}
@@ -224,8 +225,7 @@ func (c *collection) countEvents(column *sharedColumn) (ids, events int) {
 			cells[r.row] = ""
 		}
 	}
-	cells = slices.DeleteFunc(cells, func(id string) bool { return id == "" })
-	return len(cells) - len(repeatsIn(cells)), len(cells)
+	return countCells(cells)
 }
 
 // applyHistory gives the draft a copy of its schema with the history, and checks the files with it.

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 )
@@ -77,6 +78,12 @@ type collection struct {
 	nonePending bool // whether the caller has said that no value of the label is pending
 	noDelay     bool // whether the caller has said that all labels are final
 
+	smallBytes int64        // the largest size of a file that is not large
+	logLimit   int          // see drafter.logLimit
+	large      bool         // see drafter.large
+	onlyHead   bool         // whether this draft only predicts the schema from the first rows
+	plan       *supportPlan // the support that is counted in unrecorded rows, or nil
+
 	guessesYes bool          // whether the caller has named no positive value
 	step       time.Duration // the step of the time series that setHistory found, or 0
 }
@@ -88,6 +95,8 @@ type nodeFile struct {
 	start      int64  // the offset of the file's first byte
 	piped      bool   // whether the file can be read only once
 	unlabelled []bool // marks the rows that an import leaves out; nil if there are none
+
+	predicted *importCheck // nil unless the first rows have predicted a schema
 }
 
 // rewind prepares the file for another pass. It does nothing for a pipe.
@@ -103,7 +112,8 @@ func (e *nodeFile) rewind() error {
 
 func newCollection(f readers.Format, files []File, options JointOptions) *collection {
 	c := &collection{format: f, options: options.DraftOptions, choices: options.Choices,
-		anyTime: options.AnyTime, forecast: options.Forecast, described: options.Summaries}
+		anyTime: options.AnyTime, forecast: options.Forecast, described: options.Summaries,
+		smallBytes: largeFileBytes}
 	if c.choices.Step != "" && c.choices.Horizon == "" {
 		c.choices.Horizon = "1"
 	}
@@ -148,6 +158,9 @@ func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraf
 
 func (c *collection) draft() (*Draft, error) {
 	c.drafting = true
+	if err := c.predict(); err != nil {
+		return nil, err
+	}
 	out, err := c.draftSchema()
 	if err != nil { // garbled cells may be the cause
 		return nil, cmp.Or(c.checkEncoding(nil), err)
@@ -286,9 +299,14 @@ func (c *collection) profileFile(e *nodeFile) error {
 	if err := e.rewind(); err != nil {
 		return err
 	}
+	var along func(parse.SharedRows) error
+	if e.predicted != nil && !c.onlyHead && e.columns == nil {
+		along = func(rows parse.SharedRows) error { return c.checkAlong(e, rows) }
+	}
 	d, err := profileFile(c.format, e.file, drafter{name: e.name, how: e.how, options: c.options,
 		choices: c.choices, anyTime: c.anyTime, joint: !c.single, keepsValues: true,
 		outliers: e.outliers, remarked: c.remarked, unjoined: c.unjoined, partial: len(c.files) > 1,
+		onlyHead: c.onlyHead, large: c.large, logLimit: c.logLimit, plan: c.plan, along: along,
 		inherits: inheritance{group: e.inherits.group, columns: e.inherits.columns}})
 	if err == nil {
 		e.drafter = d
@@ -448,10 +466,35 @@ func (c *collection) checkAll(out *Draft) error {
 
 // check validates a file as if it were imported into an empty table.
 func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, error) {
+	if c.onlyHead {
+		if e.predicted == nil {
+			e.predicted = &importCheck{schema: e.withoutProven(s), how: e.how}
+		}
+		return validate.Skipped{}, nil
+	}
+	if result := c.predictedResult(e, s); result != nil {
+		return *result, nil
+	}
+	lines := map[[16]byte]int{}
+	return c.readAsImport(e, s, e.how, func(line int, key [16]byte) error {
+		if first, seen := lines[key]; seen {
+			return fmt.Errorf("the key (%s) has the same value as in line %d, but must be unique; add "+
+				"more columns to the schema's key so that the two rows differ",
+				strings.Join(schemas.NewKeys(s).Columns(), " and "), first)
+		}
+		lines[key] = line
+		return nil
+	})
+}
+
+// readAsImport reads a file with the import's reader. It passes each row's key, if any, to `each`.
+func (c *collection) readAsImport(
+	e *nodeFile, s *schemas.Schema, how readers.CSV, each func(line int, key [16]byte) error,
+) (validate.Skipped, error) {
 	if err := e.rewind(); err != nil || e.piped {
 		return validate.Skipped{}, err
 	}
-	how, table := readers.StreamBaskets(e.how), s
+	how, table := readers.StreamBaskets(how), s
 	how.Earlier = &dialects.Dialect{}
 	how.Review = &validate.Review{Draft: c.drafting}
 	if schemas.HasPending(s.LabelColumn()) {
@@ -461,18 +504,12 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 		how.Growth = growth.New(s)
 		table = how.Growth.Schema()
 	}
-	keys, lines := schemas.NewKeys(table), map[[16]byte]int{}
+	keys := schemas.NewKeys(table)
 	return c.format.Read(e.file, e.name, s, how, func(line int, row schemas.Row) error {
 		if keys == nil {
 			return nil
 		}
 		key, _ := keys.Of(row) // cannot fail: Read rejects rows without a key
-		if first, seen := lines[key]; seen {
-			return fmt.Errorf("the key (%s) has the same value as in line %d, but must be unique; add "+
-				"more columns to the schema's key so that the two rows differ",
-				strings.Join(keys.Columns(), " and "), first)
-		}
-		lines[key] = line
-		return nil
+		return each(line, key)
 	})
 }

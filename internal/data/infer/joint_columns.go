@@ -126,6 +126,7 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 	for k, s := range c.columns {
 		s.all = d.add(s.name, len(c.columns))
 		s.all.role = cmp.Or(s.in...).role
+		s.all.mayBeMeasurement = s.every(func(p *profile) bool { return p.isMeasurement })
 		normalizers[k] = newNormalizer(s, s == label)
 	}
 	for i, e := range c.files {
@@ -147,7 +148,7 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 		d.fileEnds = append(d.fileEnds, d.rows)
 	}
 	for _, s := range c.columns {
-		s.all.resize(min(d.rows, d.sampleSize()))
+		s.all.finish(min(d.rows, d.sampleSize()))
 		c.inherit(s, s == label)
 	}
 	return d
@@ -192,6 +193,7 @@ func (s normalizer) reader(p *profile, positive string) func() string {
 			// This cannot fail, because all values of the column are booleans.
 			_ = schemas.FromText(&schemas.Column{Kind: schemas.Boolean}, text, x[:])
 			return strconv.FormatBool(x[0] == 1)
+		case numbers && p.plainNumbers == p.values-p.nullWords:
 		case numbers:
 			text, _ = p.probe.Number(text) // cannot fail: all values are numbers
 		case times:

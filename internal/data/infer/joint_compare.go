@@ -89,7 +89,7 @@ func (c *collection) checkOverlap() error {
 func (c *collection) countRows(
 	file int, columns []*sharedColumn, seed maphash.Seed,
 ) map[uint64]int {
-	rows := map[uint64]int{}
+	rows := make(map[uint64]int, c.files[file].logged)
 	for hash := range c.rowHashes(file, columns, seed) {
 		rows[hash]++
 	}
@@ -110,7 +110,8 @@ func (c *collection) rowHashes(
 		for row := range c.files[file].logged {
 			hash.Reset()
 			for _, next := range values {
-				_, _ = hash.WriteString(next() + "\x00") // maphash writes never fail
+				_, _ = hash.WriteString(next()) // maphash writes never fail
+				_ = hash.WriteByte(0)
 			}
 			if !c.files[file].isLeftOut(row) && !yield(hash.Sum64()) {
 				return

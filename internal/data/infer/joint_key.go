@@ -302,12 +302,9 @@ func (c *collection) identifies(key []*sharedColumn) bool {
 		return false
 	}
 	for file := range c.files {
-		seen := map[uint64]bool{}
-		for hash := range c.rowHashes(file, key, maphash.MakeSeed()) {
-			if seen[hash] {
-				return false
-			}
-			seen[hash] = true
+		hashes := slices.Collect(c.rowHashes(file, key, maphash.MakeSeed()))
+		if countDistinct(hashes) < len(hashes) {
+			return false
 		}
 	}
 	return true

@@ -146,7 +146,7 @@ func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *out
 	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)
 	for row := range e.logged {
 		text := next()
-		if text == "" || schemas.IsMissingWord(text) || fits(text) {
+		if text == "" || schemas.IsMissingWord(text) || s.rows[text] == nil && fits(text) {
 			continue
 		}
 		s.rows[text], all = append(s.rows[text], row), all+1

@@ -24,10 +24,10 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return d.readRows(func() (int, schemas.Row, error) {
+	return d.readRows(func() error {
 		text, err := f.NextRecord()
 		if err != nil {
-			return f.Line, nil, err
+			return err
 		}
 		d.line = f.Line
 		// Having too many columns makes the whole file invalid. Any other error only makes this row
@@ -37,7 +37,7 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 		} else if err != nil {
 			err = validate.NewBadRow(d.name, f.Line, validate.CellError{Err: err})
 		}
-		return f.Line, nil, err
+		return err
 	})
 }
 

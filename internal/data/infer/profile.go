@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -56,32 +57,42 @@ type profile struct {
 	// words maps each distinct value to its number of occurrences. It is nil once the values exceed
 	// a size limit.
 	words          map[string]int
-	bytesLeft      int     // remaining memory budget for `words`
-	unique         bool    // whether no value has been seen twice so far
-	runes          int     // number of characters in all values
-	blanks         int     // number of spaces in all values
-	unspaced       int     // number of characters from scripts written without spaces
-	digits         int     // number of values with a digit
-	runs           int     // number of values equal to the previous value
-	previous       string  // the previous value
-	long           bool    // whether a value exceeds maxCategoryBytes
-	longValues     int     // number of such values
-	clock          bool    // whether a value is a time of day without a date
-	namedAsTime    bool    // see drafter.namesTime
-	periodValues   int     // number of months or weeks before the first other value
-	hasZero        bool    // whether a number is 0
-	bare           bool    // whether all numbers have only digits and a decimal point
-	last           float64 // the previous number
-	low            float64 // the smallest number
-	high           float64 // the largest number
-	whole          bool    // whether all numbers are integers
-	rising         bool    // whether the numbers are strictly increasing
-	climbs         bool    // whether any number is larger than the previous number
-	falls          bool    // whether any number is smaller than the previous number
-	nonNumbers     int     // number of values that are not numbers, up to maxNonNumbers
-	firstNonNumber string  // the first value that is not a number
-	length         int     // largest number of ids in a sequence
-	topID          float64 // largest id in any sequence
+	counter        *wordCounter // takes the place of `words` while rows are added
+	bytesLeft      int          // remaining memory budget for `words`
+	unique         bool         // whether no value has been seen twice so far
+	runes          int          // number of characters in all values
+	blanks         int          // number of spaces in all values
+	unspaced       int          // number of characters from scripts written without spaces
+	digits         int          // number of values with a digit
+	runs           int          // number of values equal to the previous value
+	previous       string       // the previous value
+	long           bool         // whether a value exceeds maxCategoryBytes
+	longValues     int          // number of such values
+	clock          bool         // whether a value is a time of day without a date
+	namedAsTime    bool         // see drafter.namesTime
+	periodValues   int          // number of months or weeks before the first other value
+	hasZero        bool         // whether a number is 0
+	bare           bool         // whether all numbers have only digits and a decimal point
+	last           float64      // the previous number
+	low            float64      // the smallest number
+	high           float64      // the largest number
+	whole          bool         // whether all numbers are integers
+	rising         bool         // whether the numbers are strictly increasing
+	climbs         bool         // whether any number is larger than the previous number
+	falls          bool         // whether any number is smaller than the previous number
+	nonNumbers     int          // number of values that are not numbers, up to maxNonNumbers
+	firstNonNumber string       // the first value that is not a number
+	length         int          // largest number of ids in a sequence
+	topID          float64      // largest id in any sequence
+
+	plainNumbers int        // number of values that parse.Probe.ShortNumber reads
+	hasDecimals  bool       // whether such a value has a point that cannot separate thousands
+	zoneless     string     // a time in ISO format without a zone, if the column has one
+	times        []float64  // the value of each recorded row as a time, while all values are times
+	parsed       [1]float64 // the current value as a candidate reads it
+
+	// A measurement has many distinct fractions, which the draft of a large file stops counting.
+	mayBeMeasurement, isMeasurement bool
 
 	numbers, booleans, lists bool   // whether JSON values of these types occurred
 	rounded                  bool   // whether a JSON number may have lost digits
@@ -123,6 +134,7 @@ type profile struct {
 // candidate tracks whether a column's values can be parsed as one particular kind, such as numeric
 // or time.
 type candidate struct {
+	kind      schemas.Kind
 	schema    *schemas.Schema
 	rejected  bool  // whether any value failed to parse as this kind
 	ambiguity error // the error for the first ambiguous value
@@ -144,8 +156,9 @@ const (
 
 func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile {
 	p := &profile{name: name, header: coltype.Of(name), probe: probe, sampler: s,
-		words: map[string]int{}, bytesLeft: min(maxWordBytes, maxWordBytesTotal/among),
-		unique: true, whole: true, rising: true, bare: true, line: new(int), low: math.Inf(1),
+		words: map[string]int{}, counter: &wordCounter{index: map[string]int{}},
+		bytesLeft: min(maxWordBytes, maxWordBytesTotal/among),
+		unique:    true, whole: true, rising: true, bare: true, line: new(int), low: math.Inf(1),
 		high: math.Inf(-1), last: math.Inf(-1), offsets: offsets{}, score: math.NaN()}
 	if p.header.Item {
 		p.bytesLeft = min(schemas.MaxListBytes, itemShares*maxWordBytesTotal/among)
@@ -157,31 +170,32 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 		{Kind: schemas.Sequence, Length: 1, Max: schemas.MaxID},
 	} {
 		p.candidates = append(p.candidates,
-			candidate{schema: &schemas.Schema{Columns: []schemas.Column{c}, Label: "-"}})
+			candidate{kind: c.Kind, schema: &schemas.Schema{Columns: []schemas.Column{c}, Label: "-"}})
 	}
 	return p
 }
 
 // observe adds a value to the profile.
 func (p *profile) observe(text string) {
-	text = strings.TrimSpace(text)
+	x, isNumber := p.probe.ShortNumber(text)
+	isPlain := isNumber || isPlainText(text)
+	if !isPlain {
+		text = strings.TrimSpace(text)
+	}
 	if text == "" || p.probe.IsMissing(text) {
 		return
 	}
-	if !utf8.ValidString(text) {
-		text = p.undecoded.add(*p.line, text)
+	if !isPlain {
+		if !utf8.ValidString(text) {
+			text = p.undecoded.add(*p.line, text)
+		}
+		text = schemas.SingleSpaced(schemas.Composed(text))
 	}
-	text = schemas.SingleSpaced(schemas.Composed(text))
-	if schemas.Lists(p.pending, text) {
+	if p.pending != nil && schemas.Lists(p.pending, text) {
 		p.pendingRows[strings.Clone(text)]++
 		return
 	}
-	if schemas.IsErrorCell(text) {
-		p.errorCells.Add(text)
-		return
-	}
-	if p.hidesRemarks && schemas.IsRemark(text) {
-		p.hasRemarks = true
+	if !isNumber && p.hides(text) {
 		return
 	}
 	p.cell = text
@@ -189,25 +203,87 @@ func (p *profile) observe(text string) {
 		p.recorded.add(*p.row, text)
 	}
 	p.values++
-	if schemas.IsMissingWord(text) {
+	if !isNumber && schemas.IsMissingWord(text) {
 		p.nullWords++
 	}
 	if p.periodValues == p.values-p.nullWords-1 && schemas.IsPeriod(text) {
 		p.periodValues++
 	}
-	p.checks.ID(*p.line, text)
-	p.countCharacters(text)
-	p.countWord(text)
-	p.addToSample(text)
-	p.durations.add(text)
+	if !isNumber { // a short number has lost no digits
+		p.checks.ID(*p.line, text)
+	}
+	p.countCharacters(text, isNumber)
+	repeated := p.countWord(text)
+	if p.sampler.slot >= 0 {
+		p.addToSample(text)
+	}
+	if !p.durations.other {
+		p.durations.add(text)
+	}
+	numeric := false
 	for i := range p.candidates {
-		if t := &p.candidates[i]; !t.rejected {
+		switch t := &p.candidates[i]; {
+		case t.rejected:
+		case t.kind == schemas.Numeric:
+			if isNumber && !hasLeadingZero(text) {
+				p.addShortNumber(text, x)
+			} else {
+				p.try(t, text)
+			}
+			numeric = !t.rejected && t.ambiguity == nil
+		case t.kind == schemas.Time:
+			p.try(t, text)
+			p.recordTime(t, text)
+		case !repeated: // booleans and sequences have no statistic that a repeat would change
 			p.try(t, text)
 		}
 	}
-	if p.nonNumbers < maxNonNumbers && !p.fits(schemas.Numeric) {
+	if !numeric && p.nonNumbers < maxNonNumbers {
 		p.countNonNumber(text)
 	}
+}
+
+// isPlainText reports whether text is printable ASCII with spaces only between words, so that it
+// needs no normalisation.
+func isPlainText(text string) bool {
+	last := byte(' ')
+	for i := range len(text) {
+		b := text[i]
+		if b < ' ' || b > '~' || b == ' ' && last == ' ' {
+			return false
+		}
+		last = b
+	}
+	return last != ' '
+}
+
+// hides counts an error cell or a hidden remark, and reports whether text is one.
+func (p *profile) hides(text string) bool {
+	switch {
+	case schemas.IsErrorCell(text):
+		p.errorCells.Add(text)
+	case p.hidesRemarks && schemas.IsRemark(text):
+		p.hasRemarks = true
+	default:
+		return false
+	}
+	return true
+}
+
+// addShortNumber is like try for a number that parse.Probe.ShortNumber has read.
+func (p *profile) addShortNumber(text string, x float64) {
+	const thousands = len(".000")
+	// Further decimal points add nothing to the evidence of the number format.
+	if !p.hasDecimals {
+		if point := strings.IndexByte(text, '.'); point >= 0 {
+			p.numberCounts.Add(text)
+			p.hasDecimals = len(text)-point != thousands
+		}
+	}
+	p.plainNumbers++
+	p.bare = p.bare && text[0] != '-'
+	p.number(x)
+	p.checks.Number(*p.line, x)
 }
 
 // countNonNumber increments p.nonNumbers if the value is not a number. It is called only for
@@ -221,59 +297,44 @@ func (p *profile) countNonNumber(text string) {
 }
 
 // countCharacters updates the character statistics with a value.
-func (p *profile) countCharacters(text string) {
-	p.blanks += strings.Count(text, " ")
-	if len(text) > maxCategoryBytes {
-		p.long, p.longValues = true, p.longValues+1
-	}
-	if strings.ContainsFunc(text, unicode.IsDigit) {
-		p.digits++
-	}
-	for _, r := range text {
-		p.runes++
-		if coltype.Unspaced(r) {
-			p.unspaced++
-		}
-	}
+func (p *profile) countCharacters(text string, isNumber bool) {
 	if text == p.previous {
 		p.runs++
 	}
 	p.previous = text
-}
-
-// countWord counts an occurrence of a value. It discards all counts when a size limit is exceeded.
-func (p *profile) countWord(text string) {
-	if p.manyItems != nil {
-		p.manyItems.add(text)
-	}
-	if p.words == nil {
+	if isNumber {
+		p.digits++
+		p.runes += len(text)
 		return
 	}
-	if n := p.words[text]; n > 0 {
-		// Assigning to a map entry also replaces its key. Clone the text so that the key does not
-		// keep the whole row in memory.
-		p.words[strings.Clone(text)], p.unique = n+1, false
-		return
+	if len(text) > maxCategoryBytes {
+		p.long, p.longValues = true, p.longValues+1
 	}
-	p.bytesLeft -= len(text) + wordOverhead
-	tooLong := p.longValues > fewIDs+p.values/valuesPerNonNumber
-	if p.bytesLeft < 0 || tooLong || len(p.words) == schemas.MaxNames {
-		if !tooLong && (p.header.Item || p.isLabel) {
-			p.manyItems = newItemCounts(p.words)
-			p.manyItems.add(text)
+	hasDigit := false
+	for _, r := range text {
+		p.runes++
+		hasDigit = hasDigit || unicode.IsDigit(r)
+		if r == ' ' {
+			p.blanks++
+		} else if r >= utf8.RuneSelf && coltype.Unspaced(r) {
+			p.unspaced++
 		}
-		p.words = nil
-		return
 	}
-	p.words[strings.Clone(text)] = 1
+	if hasDigit {
+		p.digits++
+	}
 }
 
 // try parses a value as the candidate's kind, as an import would, and updates the statistics for
 // that kind.
 func (p *profile) try(t *candidate, text string) {
 	c := &t.schema.Columns[0]
-	into := make([]float64, schemas.Length(c))
+	into := p.parsed[:]
+	into[0] = 0
 	err := p.probe.Read(t.schema, text, into)
+	if err == nil && c.Kind == schemas.Time && differsInDigits(text, p.zoneless) {
+		return
+	}
 	if c.Kind == schemas.Numeric {
 		p.numberCounts.Add(text)
 	} else if c.Kind == schemas.Time && (err != nil || p.probe.DateOrder() != "") {
@@ -308,9 +369,26 @@ func (p *profile) try(t *candidate, text string) {
 		c.Counter = number && t.rejected
 		p.clock = p.clock || schemas.ClockOnly(text)
 		p.offsets.observe(p.probe.YearFirst(text))
+		if len(text) >= len(time.DateOnly) && len(leadingDigits(text)) == len("2026") && !number &&
+			!schemas.IsPeriod(text) && schemas.Zoneless(text) {
+			p.zoneless = strings.Clone(text)
+		}
 	case c.Kind == schemas.Sequence:
 		p.sequence(text)
 	}
+}
+
+// differsInDigits reports whether two texts are equal apart from the values of their digits.
+func differsInDigits(a, b string) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	for i := range len(a) {
+		if a[i] != b[i] && !(parse.IsDigit(a[i]) && parse.IsDigit(b[i])) {
+			return false
+		}
+	}
+	return true
 }
 
 // hasLeadingZero reports whether text starts with a zero followed by a digit, as in 01067. Such a
@@ -320,7 +398,9 @@ func hasLeadingZero(text string) bool {
 }
 
 func (p *profile) number(x float64) {
-	p.low, p.high = min(p.low, x), max(p.high, x)
+	if x <= p.low || x >= p.high {
+		p.low, p.high = min(p.low, x), max(p.high, x)
+	}
 	p.whole = p.whole && x == math.Trunc(x)
 	p.rising = p.rising && x > p.last
 	p.climbs = p.climbs || x > p.last && !math.IsInf(p.last, -1)
@@ -330,9 +410,8 @@ func (p *profile) number(x float64) {
 }
 
 func (p *profile) sequence(text string) {
-	ids := strings.Fields(text)
-	p.length = max(p.length, len(ids))
-	for _, id := range ids {
+	p.length = max(p.length, strings.Count(text, " ")+1)
+	for id := range strings.SplitSeq(text, " ") {
 		var x float64
 		if schemas.ParseNumber(id, &x) == nil {
 			p.topID = max(p.topID, x)
@@ -343,7 +422,7 @@ func (p *profile) sequence(text string) {
 // candidate returns the candidate for kind, which must be Boolean, Numeric, Time or Sequence.
 func (p *profile) candidate(kind schemas.Kind) *candidate {
 	return &p.candidates[slices.IndexFunc(p.candidates,
-		func(t candidate) bool { return t.schema.Columns[0].Kind == kind })]
+		func(t candidate) bool { return t.kind == kind })]
 }
 
 // fits reports whether all values parse unambiguously as the given kind.

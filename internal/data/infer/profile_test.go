@@ -17,7 +17,7 @@ func TestDraftIsBounded(t *testing.T) {
 	for i := range 200_000 {
 		fmt.Fprintf(text, "%d-%d,customer-%d-of-many,%d.25,yes\n", i, i*7, i, i%9999)
 	}
-	err := d.readTable(readers.NewParser(readers.CSV{}), text)
+	err := d.read(readers.FormatCSV, text)
 	if err != nil || d.rows != 200_000 {
 		t.Fatalf("%d rows: %v", d.rows, err)
 	}

@@ -35,6 +35,9 @@ func (d *drafter) sampleRow() {
 	if s.slot >= limit {
 		s.slot = -1
 	}
+	if s.slot < 0 && !d.isJSON {
+		return
+	}
 	for _, p := range d.columns {
 		// The sample may have to shrink. Its row limit depends on the number of columns, which
 		// grows when a JSON object has a new key.
@@ -50,12 +53,16 @@ func (d *drafter) sampleRow() {
 // sampleSize returns the maximum number of rows in the sample.
 func (d *drafter) sampleSize() int { return min(sampleRows, sampleCells/max(len(d.columns), 1)) }
 
-// addToSample stores a value in the sample if the current row is sampled.
+// addToSample stores the value of a sampled row.
 func (p *profile) addToSample(text string) {
-	if slot := p.sampler.slot; slot >= 0 {
-		p.resize(max(slot+1, len(p.sample)))
-		p.sample[slot] = strings.Clone(strings.ToValidUTF8(text[:min(len(text), sampleBytes)], ""))
+	slot := p.sampler.slot
+	if slot >= len(p.sample) {
+		p.resize(slot + 1)
 	}
+	if len(text) > sampleBytes {
+		text = strings.ToValidUTF8(text[:sampleBytes], "")
+	}
+	p.sample[slot] = strings.Clone(text)
 }
 
 // resize truncates the sample to the given number of rows, or pads it with missing values.
@@ -73,7 +80,9 @@ func (p *profile) sampled(kind schemas.Kind) []float64 {
 	}
 	numbers, s := make([]float64, len(p.sample)), p.candidate(kind).schema
 	for i, text := range p.sample {
-		if p.probe.Read(s, text, numbers[i:i+1]) != nil {
+		if x, ok := p.probe.ShortNumber(text); ok && kind == schemas.Numeric {
+			numbers[i] = x
+		} else if p.probe.Read(s, text, numbers[i:i+1]) != nil {
 			numbers[i] = math.NaN()
 		}
 	}
@@ -84,7 +93,10 @@ func (p *profile) sampled(kind schemas.Kind) []float64 {
 func (p *profile) distinct(limit int) (values []string) {
 	seen := map[string]bool{"": true}
 	for _, text := range p.sample {
-		if !seen[text] && !schemas.IsMissingWord(text) && len(values) < limit {
+		if len(values) >= limit {
+			break
+		}
+		if !seen[text] && !schemas.IsMissingWord(text) {
 			seen[text], values = true, append(values, text)
 		}
 	}

@@ -80,8 +80,11 @@ func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(
 func (d *drafter) missingWords() string {
 	var all []string
 	for _, p := range d.columns {
+		if p.fits(schemas.Numeric) {
+			continue
+		}
 		values, s := p.distinct(sampleRows), p.candidate(schemas.Numeric).schema
-		if p.fits(schemas.Numeric) || len(values) <= fewNumbers || slices.ContainsFunc(values,
+		if len(values) <= fewNumbers || slices.ContainsFunc(values,
 			func(word string) bool {
 				return !isGap(word) && p.probe.Read(s, word, make([]float64, 1)) != nil
 			}) {

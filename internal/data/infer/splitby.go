@@ -51,6 +51,7 @@ func (c *collection) datedRows(periods schemas.Periods, times []float64) (rows [
 	if c.group != "" {
 		groups = c.cells(c.column(c.group))
 	}
+	rows = make([]datedRow, 0, len(times))
 	for i, t := range times {
 		period, ok := periods.At(t)
 		if ok && len(groups) == len(times) && groups[i] != "" {
@@ -93,37 +94,62 @@ func (c *collection) identifiesDay(s *schemas.Schema, rows []datedRow) bool {
 		if !input.Feature() || input.Name == s.Label || column == nil || slices.Contains(column.in, nil) {
 			continue
 		}
-		values, within := c.valueIDs(column), 0
-		for i, r := range rows {
-			if values[r.row] != values[days[dayOf[i]].row] {
-				within++
-			}
-		}
-		if 10*float64(within)/float64(len(rows)-len(days)) < changeBetween(days, values) {
+		values, within := c.valuesOfDays(column, rows, dayOf, len(days))
+		if values != nil && within < changeBetween(days, values) {
 			joint = series.DenseIDs(len(days),
-				func(i int) [2]int32 { return [2]int32{joint[i], values[days[i].row]} })
+				func(i int) [2]int32 { return [2]int32{joint[i], values[i]} })
 		}
 	}
 	return int(slices.Max(joint))+1 >= minDayValues*nodes
 }
 
+// valuesOfDays numbers a column's values in the first row of each day. It also returns ten times the
+// share of the later rows that differ from that row. It stops and returns nil once that reaches 1.
+func (c *collection) valuesOfDays(
+	column *sharedColumn, rows []datedRow, dayOf []int32, days int,
+) (values []int32, within float64) {
+	var firsts []string
+	var row, i, changes int
+	for file, e := range c.files {
+		next := column.in[file].recorded.reader()
+		for end := row + e.logged; row < end && i < len(rows); row++ {
+			text := withoutMarker(next())
+			if row < rows[i].row {
+				continue
+			}
+			if day := int(dayOf[i]); day == len(firsts) {
+				firsts = append(firsts, text)
+			} else if text != firsts[day] {
+				changes++
+			}
+			i++
+			if 10*changes >= len(rows)-days {
+				return nil, 1
+			}
+		}
+	}
+	values = series.DenseIDs(days, func(day int) string { return firsts[day] })
+	return values, 10 * float64(changes) / float64(len(rows)-days)
+}
+
 // changeBetween returns how often a value differs between two days of a node that share a calendar
 // part. It takes the part that explains most, so the result is 0 for a weekday or a month.
+// `values` has one element per day.
 func changeBetween(days []datedRow, values []int32) float64 {
 	var pairs, changes [4]float64
 	last := map[[3]int]int32{}
-	for _, d := range days {
+	for i, d := range days {
 		date := schemas.Periods{Days: 1}.Start(d.period)
 		_, week := date.ISOWeek()
 		for k, part := range [...]int{int(date.Weekday()), date.Day(), week, int(date.Month())} {
 			key := [3]int{d.node, k, part}
 			if value, seen := last[key]; seen {
 				pairs[k]++
-				if value != values[d.row] {
+				if value != values[i] {
 					changes[k]++
 				}
 			}
-			last[key] = values[d.row]
+			last[key] = values[i]
 		}
 	}
 	least := 1.0

@@ -2,89 +2,233 @@ package infer
 
 import (
 	"hash/maphash"
+	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
 )
 
-// supportCounter counts the support of each value in some columns of a file.
+// supportPlan names the columns whose values are counted, and those that say who has them.
+type supportPlan struct {
+	owner, group string // either may be empty
+	sessions     bool   // whether the groups are the sessions of an event log
+	columns      []string
+}
+
+func (d *drafter) planSupport(owner *profile, columns []*profile) *supportPlan {
+	plan := &supportPlan{}
+	if session := d.eventColumn(sessionRole); session != nil {
+		plan.group = session.name
+		plan.sessions = true
+	} else if group := d.groupColumn(); group != nil {
+		plan.group = group.name
+	}
+	if owner != nil && owner.values > owner.nullWords {
+		plan.owner = owner.name
+	}
+	for _, p := range columns {
+		plan.columns = append(plan.columns, p.name)
+	}
+	return plan
+}
+
+// supportCounter counts the support of each value in some columns of a file. It takes a row's
+// values from profile.cell.
 type supportCounter struct {
+	plan         *supportPlan
 	owner, group *profile // either may be nil
-	values       map[*profile]map[string]support
+	columns      []countedColumn
+	values       map[string]map[string]support // by column name
 	seed         maphash.Seed
 	signIns      signIns
 }
 
-// countSupport counts the values of the given columns in the recorded rows.
-func (d *drafter) countSupport(owner *profile, columns []*profile) *supportCounter {
-	c := &supportCounter{group: d.groupColumn(), values: map[*profile]map[string]support{},
-		seed: maphash.MakeSeed()}
-	if session := d.eventColumn(sessionRole); session != nil {
-		c.group, c.signIns = session, signIns{}
+// countedColumn is a column that a supportCounter is still counting.
+type countedColumn struct {
+	*profile
+	support map[string]support
+}
+
+// newSupportCounter returns nil if the plan is nil.
+func newSupportCounter(plan *supportPlan) *supportCounter {
+	if plan == nil {
+		return nil
 	}
-	if owner != nil && owner.values > owner.nullWords {
-		c.owner = owner
+	c := &supportCounter{plan: plan, values: map[string]map[string]support{}, seed: maphash.MakeSeed()}
+	if plan.sessions {
+		c.signIns = signIns{}
 	}
-	for _, p := range columns {
-		c.values[p] = map[string]support{}
-	}
-	readers := map[*profile]func() string{}
-	for _, p := range append([]*profile{c.owner, c.group}, columns...) {
-		if p != nil {
-			readers[p] = p.recorded.reader()
-		}
-	}
-	for row := 0; row < d.logged && columns != nil; row++ {
-		for p, next := range readers {
-			p.cell = next()
-		}
-		c.add(row, func(p *profile) string { return p.cell })
+	for _, name := range plan.columns {
+		c.values[name] = map[string]support{}
 	}
 	return c
 }
 
-// addUnrecorded reads a large file again, to count the rows after the recorded ones.
-func (c *supportCounter) addUnrecorded(files *collection, e *nodeFile) error {
-	if err := e.rewind(); err != nil {
-		return err
+// watch makes the counter read a column if the plan names it. c may be nil.
+func (c *supportCounter) watch(p *profile) {
+	if c == nil || p.name == "" {
+		return
 	}
-	d := &drafter{name: e.name, how: e.how, byName: map[string]int{},
-		inherits: inheritance{group: e.inherits.group, columns: e.inherits.columns}}
-	cells := map[string]string{}
-	d.afterRow = func() {
-		for _, p := range d.columns {
-			cells[p.name], p.cell = p.cell, ""
-		}
-		if d.rows >= e.logged {
-			c.add(d.rows, func(p *profile) string { return cells[p.name] })
-		}
+	if p.name == c.plan.owner {
+		c.owner = p
 	}
-	return d.read(files.format, e.file)
+	if p.name == c.plan.group {
+		c.group = p
+	}
+	if values := c.values[p.name]; values != nil {
+		c.columns = append(c.columns, countedColumn{p, values})
+	}
 }
 
-func (c *supportCounter) add(row int, cell func(*profile) string) {
+// watched returns the columns that the counter reads.
+func (c *supportCounter) watched(yield func(*profile) bool) {
+	for _, p := range [...]*profile{c.owner, c.group} {
+		if p != nil && !yield(p) {
+			return
+		}
+	}
+	for _, column := range c.columns {
+		if column.profile != c.owner && column.profile != c.group && !yield(column.profile) {
+			return
+		}
+	}
+}
+
+// countSupport counts the values of the given columns in the recorded rows.
+func (d *drafter) countSupport(owner *profile, columns []*profile) *supportCounter {
+	c := newSupportCounter(d.planSupport(owner, columns))
+	c.addRecorded(d)
+	return c
+}
+
+// countAllSupport is like countSupport, but includes the rows after the recorded ones. The pass
+// over the file has counted those, unless its first rows suggested another plan.
+func (c *collection) countAllSupport(
+	all *drafter, owner *profile, columns []*profile,
+) (*supportCounter, error) {
+	if c.onlyHead { // later rows may turn ids into categories
+		columns = slices.DeleteFunc(slices.Clone(all.columns), func(p *profile) bool {
+			return !slices.Contains(columns, p) && (!p.column.Hashed || p.unique || p.personal != "")
+		})
+	}
+	c.plan = all.planSupport(owner, columns)
+	counter := all.unrecorded
+	if all.logged == all.rows || !counter.covers(c.plan) {
+		counter = all.countSupport(owner, columns)
+		again := *c.files[0]
+		if all.logged == all.rows || again.piped || len(counter.columns) == 0 {
+			return counter, nil
+		}
+		if err := c.profileFile(&again); err != nil {
+			return nil, err
+		}
+		counter = again.unrecorded
+	}
+	counter.addRecorded(all)
+	return counter, nil
+}
+
+// covers reports whether the counter has counted what a plan needs. c may be nil.
+func (c *supportCounter) covers(plan *supportPlan) bool {
+	return c != nil && c.plan.owner == plan.owner && c.plan.group == plan.group &&
+		c.plan.sessions == plan.sessions &&
+		!slices.ContainsFunc(plan.columns, func(name string) bool { return c.values[name] == nil })
+}
+
+// addRecorded counts the recorded rows. It leaves in c.columns only those with a rare value.
+func (c *supportCounter) addRecorded(d *drafter) {
+	const firstBatch = 1024
+	c.columns = nil
+	for _, p := range d.columns {
+		c.watch(p)
+	}
+	readers := map[*profile]func() string{}
+	for p := range c.watched {
+		readers[p] = p.recorded.reader()
+	}
+	for row := 0; row < d.logged && len(c.columns) > 0; {
+		var next []func()
+		for p := range c.watched {
+			read := readers[p]
+			next = append(next, func() { p.cell = read() })
+		}
+		for end := min(d.logged, max(firstBatch, 2*row)); row < end; row++ {
+			for _, setCell := range next {
+				setCell()
+			}
+			c.add(row)
+		}
+		c.columns = slices.DeleteFunc(c.columns, c.hasNoRareValue)
+	}
+}
+
+func (c *supportCounter) hasNoRareValue(column countedColumn) bool {
+	for word := range column.items() {
+		if !c.isEnough(column.support[schemas.WithoutPoint(word)]) {
+			return false
+		}
+	}
+	return column.items() != nil
+}
+
+// isEnough reports whether a value has the support that a draft needs, whatever later rows hold.
+func (c *supportCounter) isEnough(s support) bool {
+	if c.signIns != nil && c.plan.owner != "" { // its guests may still sign in
+		return len(s.owners) >= MinDraftOwners
+	}
+	return s.count() >= MinDraftOwners
+}
+
+// finishRow follows a row that is being read, and counts it if `counts` is true. c may be nil.
+func (c *supportCounter) finishRow(row int, counts bool) {
+	if c == nil {
+		return
+	}
+	if counts {
+		c.add(row)
+	}
+	for p := range c.watched {
+		p.cell = ""
+	}
+}
+
+func (c *supportCounter) add(row int) {
+	var from origin
+	known := false
+	if c.signIns != nil {
+		from, known = c.origin(row), true
+		c.signIns.add(from)
+	}
+	for _, column := range c.columns {
+		value := schemas.WithoutPoint(column.cell)
+		s, seen := column.support[value]
+		// A column with more values than a profile counts lists none of them, unless they are items.
+		tooMany := !seen && len(column.support) > schemas.MaxNames && column.manyItems == nil
+		if tooMany || c.isEnough(s) {
+			continue
+		}
+		if !known {
+			from, known = c.origin(row), true
+		}
+		s.add(from)
+		column.support[strings.Clone(value)] = s
+	}
+}
+
+func (c *supportCounter) origin(row int) origin {
 	hash := func(p *profile) uint64 {
-		if p == nil || schemas.IsBlank(cell(p)) {
+		if p == nil || schemas.IsBlank(p.cell) {
 			return 0
 		}
 		return maphash.Comparable(c.seed,
-			[2]string{p.name, strings.ToLower(schemas.WithoutPoint(cell(p)))})
+			[2]string{p.name, strings.ToLower(schemas.WithoutPoint(p.cell))})
 	}
-	from := origin{hash(c.owner), hash(c.group)}.orRow(row, c.owner != nil || c.signIns != nil)
-	c.signIns.add(from)
-	for p, values := range c.values {
-		value := schemas.WithoutPoint(cell(p))
-		if s := values[value]; s.count() < MinDraftOwners ||
-			c.signIns != nil && len(s.owners) < MinDraftOwners { // its guests may still sign in
-			s.add(from)
-			values[strings.Clone(value)] = s
-		}
-	}
+	return origin{hash(c.owner), hash(c.group)}.orRow(row, c.plan.owner != "" || c.signIns != nil)
 }
 
 // count returns a value's support, which is exact only below MinDraftOwners.
 func (c *supportCounter) count(p *profile, value string) int {
-	return c.signIns.count(c.values[p][schemas.WithoutPoint(value)])
+	return c.signIns.count(c.values[p.name][schemas.WithoutPoint(value)])
 }
 
 // unit names what the counter counts.
@@ -92,9 +236,9 @@ func (c *supportCounter) unit() string {
 	switch {
 	case c.signIns != nil:
 		return "visitors"
-	case c.owner != nil:
+	case c.plan.owner != "":
 		return "customers"
-	case c.group != nil:
+	case c.plan.group != "":
 		return "groups"
 	}
 	return "rows"

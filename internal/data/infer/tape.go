@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -14,31 +15,45 @@ const maxLogBytes = 64 << 20
 // valueLog stores all values of a column compactly, in about as many bytes as they take in the
 // file.
 type valueLog struct {
-	bytes []byte // the values, each prefixed with its length as a uvarint
-	rows  int
-	full  bool // whether later values are dropped
+	// Each value is prefixed with its length as a uvarint. Full chunks are strings, so that reading
+	// a value allocates nothing.
+	chunks []string
+	last   []byte
+	bytes  int // the size of the full chunks
+	rows   int
+	full   bool // whether later values are dropped
 }
 
 // add appends the value of the given row. Any skipped rows get empty values.
 func (t *valueLog) add(row int, text string) {
+	const chunkBytes = 8000
 	if t.full {
 		return
 	}
 	for ; t.rows < row; t.rows++ {
-		t.bytes = append(t.bytes, 0)
+		t.last = append(t.last, 0)
 	}
 	if t.rows == row {
-		t.bytes = append(binary.AppendUvarint(t.bytes, uint64(len(text))), text...)
+		t.last = append(binary.AppendUvarint(t.last, uint64(len(text))), text...)
 		t.rows++
+	}
+	if len(t.last) >= chunkBytes {
+		t.chunks = append(t.chunks, string(t.last))
+		t.bytes += len(t.last)
+		t.last = t.last[:0]
 	}
 }
 
 // reader returns a function that yields the values row by row. A missing value is "".
 func (t *valueLog) reader() func() string {
-	rest := t.bytes
+	chunks := append(slices.Clip(t.chunks), string(t.last))
+	var rest string
 	return func() string {
-		size, n := binary.Uvarint(rest)
-		text := string(rest[n:][:size])
+		if rest == "" && len(chunks) > 0 {
+			rest, chunks = chunks[0], chunks[1:]
+		}
+		size, n := binary.Uvarint([]byte(rest[:min(len(rest), binary.MaxVarintLen32)]))
+		text := rest[n:][:size]
 		rest = rest[n+len(text):]
 		return text
 	}
@@ -47,16 +62,18 @@ func (t *valueLog) reader() func() string {
 // finishRow counts the current row, and stops recording values once they take too much memory.
 func (d *drafter) finishRow() {
 	const rowsPerCheck = 256
-	if d.afterRow != nil {
-		d.afterRow()
-	}
-	if d.rows++; !d.keepsValues || d.logged < d.rows-1 {
+	records := d.keepsValues && !d.logIsFull
+	d.unrecorded.finishRow(d.rows, !records)
+	d.rows++
+	if !records {
 		return
 	}
-	if d.joint || d.rows%rowsPerCheck != 0 || d.loggedBytes() <= maxLogBytes {
-		d.logged, d.lines = d.rows, append(d.lines, d.line)
+	d.logged = d.rows
+	d.lines = append(d.lines, d.line)
+	if d.joint || d.rows%rowsPerCheck != 0 || d.loggedBytes() <= cmp.Or(d.logLimit, maxLogBytes) {
 		return
 	}
+	d.logIsFull = true
 	for _, p := range d.columns {
 		p.recorded.full = true
 	}
@@ -64,26 +81,36 @@ func (d *drafter) finishRow() {
 
 func (d *drafter) loggedBytes() (n int) {
 	for _, p := range d.columns {
-		n += len(p.recorded.bytes)
+		n += p.recorded.bytes + len(p.recorded.last)
 	}
 	return n
 }
 
 // cells returns the column's recorded values, or its sample if values are not recorded. The rows
 // are the same for all columns. Markers such as NA become "".
-func (d *drafter) cells(p *profile) []string {
-	cells := slices.Clone(p.sample)
-	if p.recorded != nil {
-		cells = make([]string, d.logged)
+func (d *drafter) cells(p *profile) []string { return d.appendCells(nil, p) }
+
+func (d *drafter) appendCells(cells []string, p *profile) []string {
+	start := len(cells)
+	if p.recorded == nil {
+		cells = append(cells, p.sample...)
+	} else {
+		cells = slices.Grow(cells, d.logged)
 		next := p.recorded.reader()
-		for i := range cells {
-			cells[i] = next()
+		for range d.logged {
+			cells = append(cells, next())
 		}
 	}
-	for i, text := range cells {
-		if schemas.IsBlank(text) {
-			cells[i] = ""
-		}
+	for i := start; i < len(cells); i++ {
+		cells[i] = withoutMarker(cells[i])
 	}
 	return cells
+}
+
+// withoutMarker returns "" for a marker such as NA, and any other cell unchanged.
+func withoutMarker(text string) string {
+	if schemas.IsBlank(text) {
+		return ""
+	}
+	return text
 }

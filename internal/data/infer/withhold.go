@@ -42,11 +42,9 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 	} else if who != nil && 2*who.values < all.rows && !c.events {
 		who = nil
 	}
-	counter := all.countSupport(who, lists)
-	if e := c.files[0]; all.logged < all.rows && lists != nil && !e.piped {
-		if err := counter.addUnrecorded(c, e); err != nil {
-			return err
-		}
+	counter, err := c.countAllSupport(all, who, lists)
+	if err != nil {
+		return err
 	}
 	for _, p := range lists {
 		c.withholdFrom(out, p, counter)

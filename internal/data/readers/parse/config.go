@@ -110,6 +110,9 @@ type Config struct {
 	// schema that is used to read the file. If Growth is nil, rows with new values are invalid.
 	Growth *growth.Growth `json:"-"`
 
+	// Shared, if not nil, supplies the rows of a CSV file.
+	Shared *SharedRows `json:"-"`
+
 	images fs.FS // contains the image files that rows refer to by path; may be nil
 }
 

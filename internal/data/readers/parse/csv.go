@@ -55,6 +55,10 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 	if err != nil {
 		return nil, err
 	}
+	if err := t.share(p.Shared); err != nil {
+		t.Close()
+		return nil, err
+	}
 	f := &tableReader{rowReader: newRowReader(name, s, p)}
 	f.source = f
 	f.table, f.locator = t, t.Locator()

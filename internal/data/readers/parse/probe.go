@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 )
@@ -24,6 +25,21 @@ func (p Parser) NewProbe(semicolons bool) *Probe {
 // Read parses text as a value of the only column of s.
 func (p *Probe) Read(s *schemas.Schema, text string, into []float64) error {
 	return p.fields.parse(s, 0, text, into)
+}
+
+// ShortNumber parses a number such as -12.5 much faster than Read. It returns false for any other
+// text, and if the file's format may give the point another meaning.
+func (p *Probe) ShortNumber(text string) (x float64, ok bool) {
+	digits := strings.TrimPrefix(text, "-")
+	if digits == "" || !IsDigit(digits[0]) || !IsDigit(digits[len(digits)-1]) ||
+		p.fields.pointsMayGroup || dialects.HasDecimalComma(p.fields.numbers[0].form) {
+		return 0, false
+	}
+	x, ok = parseShortNumber(digits)
+	if len(digits) < len(text) {
+		x = -x
+	}
+	return x, ok
 }
 
 // Accepts reports whether Read would succeed for a column with one value. It rejects text much

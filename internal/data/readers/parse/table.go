@@ -54,6 +54,8 @@ type Table struct {
 	sepLine   bool      // true if the file starts with a "sep=" line
 	scoring   *Scoring  // non-nil during batch prediction
 	rewinder  *rewinder // non-nil during batch prediction on CSV
+
+	shared *SharedRows // see Config.Shared
 }
 
 // OpenTable opens a tabular file and reads it up to and including the header. The header is the
@@ -193,6 +195,10 @@ func (t *Table) LookAhead(see func(row []string)) {
 // because spreadsheets often leave them below a table. Reading can continue after a validate.BadRow
 // error, but not after any other error.
 func (t *Table) Next() (line int, fields []string, err error) {
+	if t.shared != nil {
+		t.Line, fields, err = t.shared.Next()
+		return t.Line, fields, err
+	}
 	t.noRow = false
 	for {
 		if fields, err = t.record(); err != nil {
