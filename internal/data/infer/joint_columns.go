@@ -127,6 +127,7 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 		s.all = d.add(s.name, len(c.columns))
 		s.all.role = cmp.Or(s.in...).role
 		s.all.mayBeMeasurement = s.every(func(p *profile) bool { return p.isMeasurement })
+		s.all.counter.reserve(s.in)
 		normalizers[k] = newNormalizer(s, s == label)
 	}
 	for i, e := range c.files {

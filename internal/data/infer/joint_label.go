@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -67,6 +68,11 @@ func (c *collection) findLabel() (*sharedColumn, error) {
 		}
 		_, err := c.files[0].findColumn(c.options.Label)
 		return nil, err
+	}
+	for _, s := range c.columns {
+		if cmp.Or(s.in...).event == itemRole {
+			return s, nil
+		}
 	}
 	all := c.pool(nil)
 	if err := all.inferKinds(); err != nil {

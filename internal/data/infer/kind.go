@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"choir.example/internal/data/infer/coltype"
+	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
@@ -360,5 +361,9 @@ func compareNatural(a, b string) int {
 }
 
 func leadingDigits(text string) string {
-	return text[:len(text)-len(strings.TrimLeft(text, "0123456789"))]
+	n := 0
+	for n < len(text) && parse.IsDigit(text[n]) {
+		n++
+	}
+	return text[:n]
 }

@@ -25,7 +25,7 @@ const (
 	largeFileBytes = 1 << 20 // a smaller file is cheap to read twice
 	// The limits of the first rows from which the schema is predicted.
 	minHeadRows = 256
-	maxHeadRows = 2048
+	maxHeadRows = 1024
 	headCells   = 1 << 16
 )
 

@@ -159,15 +159,19 @@ func (p *profile) hasRemarksAmong(kind schemas.Kind) bool {
 	if !wanted.rejected {
 		return false
 	}
-	values := p.distinct(sampleRows)
-	all := len(values)
-	values = slices.DeleteFunc(values, func(text string) bool {
+	isRemark := func(text string) bool {
 		return schemas.IsRemark(text) && (!isReferences(text) || isGap(text))
-	})
+	}
 	misfits := func(text string) bool {
 		return kind == schemas.Numeric && hasLeadingZero(text) || !p.probe.Accepts(wanted.schema, text) ||
 			kind == schemas.Time && schemas.ParseNumber(text, new(float64)) == nil
 	}
-	return len(values) < all && len(values) > max(fewIDs, all/2) &&
-		!slices.ContainsFunc(values, misfits)
+	if p.words != nil && len(p.words) <= fewIDs ||
+		p.hasSampled(func(text string) bool { return !isRemark(text) && misfits(text) }) {
+		return false
+	}
+	values := p.distinct(sampleRows)
+	all := len(values)
+	values = slices.DeleteFunc(values, isRemark)
+	return len(values) < all && len(values) > max(fewIDs, all/2)
 }

@@ -103,6 +103,12 @@ func (p *profile) distinct(limit int) (values []string) {
 	return values
 }
 
+// hasSampled reports whether any value that distinct would return satisfies the predicate.
+func (p *profile) hasSampled(is func(string) bool) bool {
+	return slices.ContainsFunc(p.sample,
+		func(text string) bool { return text != "" && !schemas.IsMissingWord(text) && is(text) })
+}
+
 // shareOf returns the fraction of values that satisfy the predicate. It returns 0 if values is
 // empty.
 func shareOf[T any](values []T, is func(T) bool) float64 {

@@ -80,14 +80,13 @@ func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(
 func (d *drafter) missingWords() string {
 	var all []string
 	for _, p := range d.columns {
-		if p.fits(schemas.Numeric) {
+		s := p.candidate(schemas.Numeric).schema
+		isText := func(word string) bool { return !isGap(word) && !p.probe.Accepts(s, word) }
+		if p.fits(schemas.Numeric) || p.hasSampled(isText) {
 			continue
 		}
-		values, s := p.distinct(sampleRows), p.candidate(schemas.Numeric).schema
-		if len(values) <= fewNumbers || slices.ContainsFunc(values,
-			func(word string) bool {
-				return !isGap(word) && p.probe.Read(s, word, make([]float64, 1)) != nil
-			}) {
+		values := p.distinct(sampleRows)
+		if len(values) <= fewNumbers {
 			continue
 		}
 		all = append(all, slices.DeleteFunc(values, func(word string) bool { return !isGap(word) })...)

@@ -13,6 +13,17 @@ type wordCounter struct {
 	rows  []int
 }
 
+// reserve makes room for the values of some profiles, which may be nil.
+func (c *wordCounter) reserve(profiles []*profile) {
+	words := 0
+	for _, p := range profiles {
+		if p != nil {
+			words += len(p.words)
+		}
+	}
+	c.index = make(map[string]int, min(words, schemas.MaxNames))
+}
+
 func (c *wordCounter) counts() map[string]int {
 	counts := make(map[string]int, len(c.rows))
 	for word, at := range c.index {

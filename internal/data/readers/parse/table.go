@@ -195,10 +195,6 @@ func (t *Table) LookAhead(see func(row []string)) {
 // because spreadsheets often leave them below a table. Reading can continue after a validate.BadRow
 // error, but not after any other error.
 func (t *Table) Next() (line int, fields []string, err error) {
-	if t.shared != nil {
-		t.Line, fields, err = t.shared.Next()
-		return t.Line, fields, err
-	}
 	t.noRow = false
 	for {
 		if fields, err = t.record(); err != nil {
@@ -260,6 +256,10 @@ func (t *Table) end(err error) error {
 
 // record reads the fields of the next line.
 func (t *Table) record() (fields []string, err error) {
+	if t.shared != nil {
+		t.Line, fields, err = t.shared.Next()
+		return fields, err
+	}
 	if t.typed != nil {
 		t.Line, fields, err = t.typed.next(len(t.Header))
 		return fields, err

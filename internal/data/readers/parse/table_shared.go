@@ -15,9 +15,13 @@ type SharedRows struct {
 
 // share makes Next return the given rows, unless they are nil.
 func (t *Table) share(rows *SharedRows) error {
-	if rows != nil && (t.typed != nil || !slices.Equal(t.Header, rows.Table.Header)) {
+	if rows == nil {
+		return nil
+	}
+	if t.typed != nil || !slices.Equal(t.Header, rows.Table.Header) {
 		return errors.New("the shared rows have another header")
 	}
 	t.shared = rows
+	t.totals = nil // the caller's table rejects them
 	return nil
 }
