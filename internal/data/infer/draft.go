@@ -131,7 +131,8 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 		}
 		var changed bool
 		how, changed = d.settings()
-		if contradicted := d.contradictedColumns(); !changed && !contradicted || !rewind() {
+		contradicted := d.recountContradicted()
+		if !changed && !contradicted || !rewind() {
 			return &d, nil
 		}
 	}

@@ -62,7 +62,9 @@ func (c *collection) predict() error {
 	}
 	// If the first rows give no schema, all rows either give one or explain why not.
 	_, _ = head.draftSchema()
-	c.plan = head.plan
+	if c.single { // a joint draft records all rows
+		c.plan = head.plan
+	}
 	for i, e := range c.files {
 		e.predicted = head.files[i].predicted
 	}

@@ -194,3 +194,16 @@ func TestSupportIncludesUnrecordedRows(t *testing.T) {
 		}
 	}
 }
+
+func TestLateTextIsCountedInAMeasurement(t *testing.T) {
+	file := longOrders(1, setFrom(lateRow-1000, "price", "low", "high"))
+	c := newCollection("", []File{{Reader: bytes.NewReader(file)}},
+		JointOptions{DraftOptions: DraftOptions{Label: "returned"}})
+	c.large = true
+	if err := c.profileFile(c.files[0]); err != nil {
+		t.Fatal(err)
+	}
+	if n := c.files[0].named("price").words["low"]; n != 550 {
+		t.Errorf("%d rows are low, want 550", n)
+	}
+}

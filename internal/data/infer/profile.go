@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"choir.example/internal/data/infer/coltype"
@@ -178,7 +177,10 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 // observe adds a value to the profile.
 func (p *profile) observe(text string) {
 	x, isNumber := p.probe.ShortNumber(text)
-	isPlain := isNumber || isPlainText(text)
+	chars, isPlain := characters{runes: len(text), hasDigit: true}, true
+	if !isNumber {
+		chars, isPlain = plainCharacters(text)
+	}
 	if !isPlain {
 		text = strings.TrimSpace(text)
 	}
@@ -190,6 +192,7 @@ func (p *profile) observe(text string) {
 			text = p.undecoded.add(*p.line, text)
 		}
 		text = schemas.SingleSpaced(schemas.Composed(text))
+		chars = charactersOf(text)
 	}
 	if p.pending != nil && schemas.Lists(p.pending, text) {
 		p.pendingRows[strings.Clone(text)]++
@@ -212,7 +215,7 @@ func (p *profile) observe(text string) {
 	if !isNumber { // a short number has lost no digits
 		p.checks.ID(*p.line, text)
 	}
-	p.countCharacters(text, isNumber)
+	p.countCharacters(text, chars)
 	repeated := p.countWord(text)
 	if p.sampler.slot >= 0 {
 		p.addToSample(text)
@@ -241,20 +244,6 @@ func (p *profile) observe(text string) {
 	if !numeric && p.nonNumbers < maxNonNumbers {
 		p.countNonNumber(text)
 	}
-}
-
-// isPlainText reports whether text is printable ASCII with spaces only between words, so that it
-// needs no normalisation.
-func isPlainText(text string) bool {
-	last := byte(' ')
-	for i := range len(text) {
-		b := text[i]
-		if b < ' ' || b > '~' || b == ' ' && last == ' ' {
-			return false
-		}
-		last = b
-	}
-	return last != ' '
 }
 
 // hides counts an error cell or a hidden remark, and reports whether text is one.
@@ -293,35 +282,6 @@ func (p *profile) countNonNumber(text string) {
 		p.nonNumbers = maxNonNumbers
 	} else if !p.probe.Accepts(p.candidate(schemas.Numeric).schema, text) {
 		p.nonNumbers, p.firstNonNumber = p.nonNumbers+1, cmp.Or(p.firstNonNumber, text)
-	}
-}
-
-// countCharacters updates the character statistics with a value.
-func (p *profile) countCharacters(text string, isNumber bool) {
-	if text == p.previous {
-		p.runs++
-	}
-	p.previous = text
-	if isNumber {
-		p.digits++
-		p.runes += len(text)
-		return
-	}
-	if len(text) > maxCategoryBytes {
-		p.long, p.longValues = true, p.longValues+1
-	}
-	hasDigit := false
-	for _, r := range text {
-		p.runes++
-		hasDigit = hasDigit || unicode.IsDigit(r)
-		if r == ' ' {
-			p.blanks++
-		} else if r >= utf8.RuneSelf && coltype.Unspaced(r) {
-			p.unspaced++
-		}
-	}
-	if hasDigit {
-		p.digits++
 	}
 }
 

@@ -142,7 +142,7 @@ func (t *tally) inspect(
 		p.words[word] = t.words[i].rows
 		if selected(t.words[i]) {
 			p.values, p.sample = p.values+1, append(p.sample, word)
-			p.countCharacters(word, false)
+			p.countCharacters(word, charactersOf(word))
 		}
 	}
 	return p, c.Owner || p.personalValues() != "" || !label && (p.namesPeople() || p.mayBePersonal())

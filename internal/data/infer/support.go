@@ -119,7 +119,9 @@ func (c *collection) countAllSupport(
 		if all.logged == all.rows || again.piped || len(counter.columns) == 0 {
 			return counter, nil
 		}
-		if err := c.profileFile(&again); err != nil {
+		unlogged := *c
+		unlogged.logLimit = 1
+		if err := unlogged.profileFile(&again); err != nil {
 			return nil, err
 		}
 		counter = again.unrecorded

@@ -85,9 +85,9 @@ func (d *drafter) allowsMeasurement(p *profile) bool {
 		!h.ID && !h.Item && !h.Reference && !h.Person
 }
 
-// contradictedColumns adds to d.counted the measurements in which later rows have text. It reports
+// recountContradicted adds to d.counted the measurements in which later rows have text. It reports
 // whether there are any, so that the file must be read again.
-func (d *drafter) contradictedColumns() (found bool) {
+func (d *drafter) recountContradicted() (found bool) {
 	for _, p := range d.columns {
 		if p.isMeasurement && !p.fits(schemas.Numeric) {
 			d.counted[p.name] = true
