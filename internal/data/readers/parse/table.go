@@ -56,6 +56,8 @@ type Table struct {
 	sepLine   bool      // true if the file starts with a "sep=" line
 	scoring   *Scoring  // non-nil during batch prediction
 	rewinder  *rewinder // non-nil during batch prediction on CSV
+
+	shared *SharedRows // see Config.Shared
 }
 
 // OpenTable opens a tabular file and reads it up to and including the header. The header is the
@@ -262,6 +264,10 @@ func (t *Table) end(err error) error {
 
 // record reads the fields of the next line.
 func (t *Table) record() (fields []string, err error) {
+	if t.shared != nil {
+		t.Line, fields, err = t.shared.Next()
+		return fields, err
+	}
 	if t.typed != nil {
 		t.Line, fields, err = t.typed.next(len(t.Header))
 		return fields, err
