@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
+	"choir.example/internal/kernel"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
@@ -76,6 +77,7 @@ type Trainer struct {
 	cache  family.Cache
 	digest uint64
 	seed   maphash.Seed
+	sum    []int64 // buffer for the vector of a boosting round
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -108,14 +110,22 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
-	if t.tally == nil {
-		return t.gradients.Train(ctx, params, x, y, cfg)
-	}
 	if t.trainsInRounds() {
 		digest := 31*maphash.Bytes(t.seed, raw.Bytes(x)) + maphash.Bytes(t.seed, raw.Bytes(y))
 		if digest != t.digest {
 			t.cache, t.digest = family.Cache{}, digest
 		}
+	}
+	return t.TrainAgain(ctx, params, x, y, cfg)
+}
+
+// TrainAgain is like Train, but x and y must hold the same values as in the last call of Train, if
+// there was one. Tree models then need not check whether the examples have changed.
+func (t *Trainer) TrainAgain(
+	ctx context.Context, params, x, y []float32, cfg TrainConfig,
+) (Training, error) {
+	if t.tally == nil {
+		return t.gradients.Train(ctx, params, x, y, cfg)
 	}
 	return t.trainWithTally(ctx, params, cfg,
 		func() ([]int32, error) { return t.tally.Contribute(params, x, y, &t.cache) },
@@ -175,7 +185,10 @@ func (t *Trainer) trainWithTally(
 func (t *Trainer) runTallyRounds(
 	ctx context.Context, params []float32, cfg TrainConfig, contribute func() ([]int32, error),
 ) (done Training, err error) {
-	before := slices.Clone(params)
+	var before []float32
+	if cfg.Epochs > 1 { // an error in the first round changes nothing
+		before = slices.Clone(params)
+	}
 	for ; done.Steps < max(cfg.Epochs, 1); done.Steps++ {
 		if cfg.Pause != nil {
 			cfg.Pause()
@@ -185,7 +198,10 @@ func (t *Trainer) runTallyRounds(
 			copy(params, before)
 			return Training{}, err
 		}
-		families.Advance(t.tally, params, vector)
+		t.sum = slices.Grow(t.sum[:0], len(vector))[:len(vector)]
+		clear(t.sum)
+		kernel.AddScaled(t.sum, vector, 1)
+		t.tally.Advance(params, t.sum)
 	}
 	return done, nil
 }

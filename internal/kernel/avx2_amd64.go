@@ -1049,6 +1049,31 @@ func addScaledAVX2(acc []int64, q []int32, w int32)
 //go:noescape
 func addScaledDoubleAVX2(acc []float64, q []int32, w float64)
 
+// logisticGradientsAVX2 computes the gradients and Hessians of the logistic loss.
+//
+//go:noescape
+func logisticGradientsAVX2(d []int64, logits []float32, y []float32)
+
+// packGradientsAVX2 packs gradients with their Hessians, and sums the squared gradients.
+//
+//go:noescape
+func packGradientsAVX2(dst []int64, d []int64, offset uint64, dropped uint64, hessianBits uint64) (fractions int64, wholes int64)
+
+// groupBinsAVX2 maps bins to histogram cells. The bins above top are the upper tail.
+//
+//go:noescape
+func groupBinsAVX2(cells []uint16, bins []uint16, first uint16, top uint16, shift uint16, reciprocal uint16, limit uint16)
+
+// addMultiplesAVX2 computes dst = x + factor·y.
+//
+//go:noescape
+func addMultiplesAVX2(dst []uint16, x []uint16, y []uint8, factor uint16)
+
+// addInt64AVX2 computes dst += x.
+//
+//go:noescape
+func addInt64AVX2(dst []int64, x []int64)
+
 // maxPoolAVX2 implements MaxPool; step and width are in bytes.
 //
 //go:noescape

@@ -11486,6 +11486,240 @@ done590:
 	VZEROUPPER
 	RET
 
+// func logisticGradientsAVX2(d []int64, logits []float32, y []float32)
+// Requires: AVX, AVX2
+TEXT ·logisticGradientsAVX2(SB), NOSPLIT, $0-72
+	VXORPS       Y0, Y0, Y0
+	VBROADCASTSD long3ff0000000000000AVX2<>+0(SB), Y1
+	VBROADCASTSD long40f0000000000000AVX2<>+0(SB), Y2
+	MOVQ         d_base+0(FP), AX
+	MOVQ         logits_base+24(FP), CX
+	MOVQ         y_base+48(FP), DX
+	MOVQ         d_len+8(FP), BX
+	XORQ         SI, SI
+
+loop592:
+	VCVTPS2PD    (CX)(SI*4), Y3
+	VSUBPD       Y3, Y0, Y3
+	VBROADCASTSD longc03e000000000000AVX2<>+0(SB), Y4
+	VMAXPD       Y4, Y3, Y3
+	VBROADCASTSD long403e000000000000AVX2<>+0(SB), Y4
+	VMINPD       Y4, Y3, Y3
+	VBROADCASTSD long3ff71547652b82feAVX2<>+0(SB), Y4
+	VMULPD       Y4, Y3, Y4
+	VBROADCASTSD long4050200000000000AVX2<>+0(SB), Y5
+	VADDPD       Y5, Y4, Y4
+	VCVTTPD2DQY  Y4, X5
+	VPMOVZXDQ    X5, Y4
+	VBROADCASTSD long00000000000003bfAVX2<>+0(SB), Y6
+	VPADDQ       Y6, Y4, Y4
+	VPSLLQ       $0x34, Y4, Y4
+	VCVTDQ2PD    X5, Y5
+	VBROADCASTSD long4050000000000000AVX2<>+0(SB), Y6
+	VSUBPD       Y6, Y5, Y5
+	VBROADCASTSD long3fe62e42fefa39efAVX2<>+0(SB), Y6
+	VMULPD       Y6, Y5, Y5
+	VSUBPD       Y5, Y3, Y5
+	VMULPD       Y5, Y5, Y3
+	VBROADCASTSD long3f81111111111111AVX2<>+0(SB), Y6
+	VMULPD       Y6, Y5, Y6
+	VBROADCASTSD long3fa5555555555555AVX2<>+0(SB), Y7
+	VADDPD       Y7, Y6, Y6
+	VMULPD       Y3, Y6, Y6
+	VBROADCASTSD long3fc5555555555555AVX2<>+0(SB), Y7
+	VMULPD       Y7, Y5, Y7
+	VBROADCASTSD long3fe0000000000000AVX2<>+0(SB), Y8
+	VADDPD       Y8, Y7, Y7
+	VADDPD       Y7, Y6, Y6
+	VMULPD       Y3, Y6, Y6
+	VBROADCASTSD long3ff0000000000000AVX2<>+0(SB), Y3
+	VADDPD       Y3, Y5, Y5
+	VADDPD       Y5, Y6, Y6
+	VMULPD       Y4, Y6, Y6
+	VADDPD       Y1, Y6, Y6
+	VDIVPD       Y6, Y1, Y6
+	VCVTPS2PD    (DX)(SI*4), Y3
+	VSUBPD       Y3, Y6, Y3
+	VMULPD       Y2, Y3, Y3
+	VSUBPD       Y6, Y1, Y4
+	VMULPD       Y6, Y4, Y4
+	VMULPD       Y2, Y4, Y4
+	VCVTTPD2DQY  Y3, X3
+	VPMOVZXDQ    X3, Y3
+	VCVTTPD2DQY  Y4, X4
+	VPMOVZXDQ    X4, Y4
+	VBROADCASTSD long0000000000000001AVX2<>+0(SB), Y5
+	VPADDQ       Y5, Y4, Y4
+	VPSLLQ       $0x20, Y4, Y4
+	VPOR         Y4, Y3, Y3
+	VMOVUPS      Y3, (AX)(SI*8)
+	ADDQ         $+4, SI
+	CMPQ         SI, BX
+	JLT          loop592
+	VZEROUPPER
+	RET
+
+DATA long40f0000000000000AVX2<>+0(SB)/8, $0x40f0000000000000
+GLOBL long40f0000000000000AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA longc03e000000000000AVX2<>+0(SB)/8, $0xc03e000000000000
+GLOBL longc03e000000000000AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long403e000000000000AVX2<>+0(SB)/8, $0x403e000000000000
+GLOBL long403e000000000000AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long3ff71547652b82feAVX2<>+0(SB)/8, $0x3ff71547652b82fe
+GLOBL long3ff71547652b82feAVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long4050200000000000AVX2<>+0(SB)/8, $0x4050200000000000
+GLOBL long4050200000000000AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long00000000000003bfAVX2<>+0(SB)/8, $0x00000000000003bf
+GLOBL long00000000000003bfAVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long4050000000000000AVX2<>+0(SB)/8, $0x4050000000000000
+GLOBL long4050000000000000AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long3fe62e42fefa39efAVX2<>+0(SB)/8, $0x3fe62e42fefa39ef
+GLOBL long3fe62e42fefa39efAVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long3f81111111111111AVX2<>+0(SB)/8, $0x3f81111111111111
+GLOBL long3f81111111111111AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long3fa5555555555555AVX2<>+0(SB)/8, $0x3fa5555555555555
+GLOBL long3fa5555555555555AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long3fc5555555555555AVX2<>+0(SB)/8, $0x3fc5555555555555
+GLOBL long3fc5555555555555AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long3fe0000000000000AVX2<>+0(SB)/8, $0x3fe0000000000000
+GLOBL long3fe0000000000000AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA long0000000000000001AVX2<>+0(SB)/8, $0x0000000000000001
+GLOBL long0000000000000001AVX2<>(SB), RODATA|NOPTR, $8
+
+// func packGradientsAVX2(dst []int64, d []int64, offset uint64, dropped uint64, hessianBits uint64) (fractions int64, wholes int64)
+// Requires: AVX, AVX2
+TEXT ·packGradientsAVX2(SB), NOSPLIT, $0-88
+	VBROADCASTSD offset+48(FP), Y0
+	VBROADCASTSD dropped+56(FP), Y1
+	VBROADCASTSD hessianBits+64(FP), Y2
+	VBROADCASTSD long0000000000000001AVX2<>+0(SB), Y3
+	VBROADCASTSD long000000000000ffffAVX2<>+0(SB), Y4
+	VXORPS       Y5, Y5, Y5
+	VXORPS       Y6, Y6, Y6
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         d_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	XORQ         BX, BX
+
+loop593:
+	VMOVUPS      (CX)(BX*8), Y7
+	VPMULDQ      Y7, Y7, Y8
+	VPSRLQ       $0x20, Y8, Y9
+	VPADDQ       Y9, Y6, Y6
+	VPSRLQ       $0x10, Y8, Y9
+	VPAND        Y4, Y9, Y9
+	VPADDQ       Y9, Y5, Y5
+	VPADDD       Y0, Y7, Y7
+	VPSRAVD      Y1, Y7, Y7
+	VPMULDQ      Y3, Y7, Y9
+	VPSLLVQ      Y2, Y9, Y9
+	VPSRLQ       $0x20, Y7, Y7
+	VPADDQ       Y9, Y7, Y7
+	VMOVUPS      Y7, (AX)(BX*8)
+	ADDQ         $+4, BX
+	CMPQ         BX, DX
+	JLT          loop593
+	VEXTRACTI128 $0x01, Y5, X0
+	VPADDQ       X0, X5, X5
+	VPSHUFD      $0x4e, X5, X0
+	VPADDQ       X0, X5, X5
+	VMOVQ        X5, AX
+	MOVQ         AX, fractions+72(FP)
+	VEXTRACTI128 $0x01, Y6, X0
+	VPADDQ       X0, X6, X6
+	VPSHUFD      $0x4e, X6, X0
+	VPADDQ       X0, X6, X6
+	VMOVQ        X6, AX
+	MOVQ         AX, wholes+80(FP)
+	VZEROUPPER
+	RET
+
+DATA long000000000000ffffAVX2<>+0(SB)/8, $0x000000000000ffff
+GLOBL long000000000000ffffAVX2<>(SB), RODATA|NOPTR, $8
+
+// func groupBinsAVX2(cells []uint16, bins []uint16, first uint16, top uint16, shift uint16, reciprocal uint16, limit uint16)
+// Requires: AVX, AVX2
+TEXT ·groupBinsAVX2(SB), NOSPLIT, $0-58
+	VPBROADCASTW first+48(FP), Y0
+	VPBROADCASTW top+50(FP), Y1
+	VPBROADCASTW shift+52(FP), Y2
+	VPBROADCASTW reciprocal+54(FP), Y3
+	VPBROADCASTW limit+56(FP), Y4
+	MOVQ         cells_base+0(FP), AX
+	MOVQ         bins_base+24(FP), CX
+	MOVQ         cells_len+8(FP), DX
+	XORQ         BX, BX
+
+loop594:
+	VMOVUPS  (CX)(BX*2), Y5
+	VPSUBUSW Y1, Y5, Y7
+	VPSUBUSW Y0, Y5, Y6
+	VPADDW   Y2, Y6, Y6
+	VPMULHUW Y3, Y6, Y6
+	VPMINUW  Y0, Y5, Y5
+	VPADDW   Y5, Y6, Y6
+	VPSLLW   $0x09, Y7, Y5
+	VPADDUSW Y5, Y6, Y6
+	VPMINUW  Y4, Y6, Y6
+	VPADDW   Y7, Y6, Y6
+	VMOVUPS  Y6, (AX)(BX*2)
+	ADDQ     $+16, BX
+	CMPQ     BX, DX
+	JLT      loop594
+	VZEROUPPER
+	RET
+
+// func addMultiplesAVX2(dst []uint16, x []uint16, y []uint8, factor uint16)
+// Requires: AVX, AVX2
+TEXT ·addMultiplesAVX2(SB), NOSPLIT, $0-74
+	VPBROADCASTW factor+72(FP), Y0
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         y_base+48(FP), DX
+	MOVQ         dst_len+8(FP), BX
+	XORQ         SI, SI
+
+loop595:
+	VPMOVZXBW (DX)(SI*1), Y1
+	VPMULLW   Y0, Y1, Y1
+	VPADDW    (CX)(SI*2), Y1, Y1
+	VMOVUPS   Y1, (AX)(SI*2)
+	ADDQ      $+16, SI
+	CMPQ      SI, BX
+	JLT       loop595
+	VZEROUPPER
+	RET
+
+// func addInt64AVX2(dst []int64, x []int64)
+// Requires: AVX, AVX2
+TEXT ·addInt64AVX2(SB), NOSPLIT, $0-48
+	MOVQ dst_base+0(FP), AX
+	MOVQ x_base+24(FP), CX
+	MOVQ dst_len+8(FP), DX
+	XORQ BX, BX
+
+loop596:
+	VMOVUPS (CX)(BX*8), Y0
+	VPADDQ  (AX)(BX*8), Y0, Y0
+	VMOVUPS Y0, (AX)(BX*8)
+	ADDQ    $+4, BX
+	CMPQ    BX, DX
+	JLT     loop596
+	VZEROUPPER
+	RET
+
 // func maxPoolAVX2(dst *float32, src *float32, columns int, channels int, kernel int, step int, width int)
 // Requires: AVX, CMOV
 TEXT ·maxPoolAVX2(SB), NOSPLIT, $0-56
@@ -11495,48 +11729,48 @@ TEXT ·maxPoolAVX2(SB), NOSPLIT, $0-56
 	SHLQ $0x02, DX
 	MOVQ channels+24(FP), BX
 
-whole592:
+whole597:
 	CMPQ BX, $+8
-	JLT  fewer593
+	JLT  fewer598
 	MOVQ CX, SI
 	MOVQ columns+16(FP), DI
 
-columns594:
+columns599:
 	VMOVUPS (SI), Y0
 	MOVQ    SI, R8
 	MOVQ    kernel+32(FP), R9
 
-kernel595:
+kernel600:
 	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-kernel596:
+kernel601:
 	VMOVUPS   (R10), Y1
 	VMAXPS    Y1, Y0, Y1
 	VCMPPS    $0x03, Y0, Y0, Y2
 	VBLENDVPS Y2, Y0, Y1, Y0
 	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       kernel596
+	JNZ       kernel601
 	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       kernel595
+	JNZ       kernel600
 	VMOVUPS   Y0, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), SI
 	DECQ      DI
-	JNZ       columns594
+	JNZ       columns599
 	MOVQ      columns+16(FP), SI
 	IMULQ     DX, SI
 	SUBQ      $+32, SI
 	SUBQ      SI, AX
 	ADDQ      $+32, CX
 	SUBQ      $+8, BX
-	JMP       whole592
+	JMP       whole597
 
-fewer593:
+fewer598:
 	TESTQ   BX, BX
-	JEQ     done597
+	JEQ     done602
 	XORQ    DI, DI
 	MOVQ    $+8, SI
 	SUBQ    BX, SI
@@ -11546,38 +11780,38 @@ fewer593:
 	MOVQ    CX, BX
 	MOVQ    columns+16(FP), SI
 
-columns598:
+columns603:
 	VMASKMOVPS (BX), Y1, Y0
 	MOVQ       BX, DI
 	MOVQ       kernel+32(FP), R8
 
-kernel599:
+kernel604:
 	MOVQ DI, R9
 	MOVQ kernel+32(FP), R10
 
-kernel600:
+kernel605:
 	VMASKMOVPS (R9), Y1, Y2
 	VMAXPS     Y2, Y0, Y2
 	VCMPPS     $0x03, Y0, Y0, Y3
 	VBLENDVPS  Y3, Y0, Y2, Y0
 	ADDQ       DX, R9
 	DECQ       R10
-	JNZ        kernel600
+	JNZ        kernel605
 	ADDQ       width+48(FP), DI
 	DECQ       R8
-	JNZ        kernel599
+	JNZ        kernel604
 	VMASKMOVPS Y0, Y1, (AX)
 	ADDQ       DX, AX
 	ADDQ       step+40(FP), BX
 	DECQ       SI
-	JNZ        columns598
+	JNZ        columns603
 	MOVQ       columns+16(FP), BX
 	IMULQ      DX, BX
 	SUBQ       $+32, BX
 	SUBQ       BX, AX
 	ADDQ       $+32, CX
 
-done597:
+done602:
 	VZEROUPPER
 	RET
 
@@ -11594,45 +11828,45 @@ TEXT ·routePoolAVX2(SB), NOSPLIT, $0-80
 	SHLQ   $0x02, SI
 	MOVQ   channels+48(FP), DI
 
-whole601:
+whole606:
 	CMPQ DI, $+8
-	JLT  fewer602
+	JLT  fewer607
 	MOVQ DX, R8
 	MOVQ columns+40(FP), R9
 
-columns603:
+columns608:
 	VMOVUPS (CX), Y1
 	VMOVUPS (BX), Y2
 	MOVQ    R8, R10
 	MOVQ    kernel+56(FP), R11
 
-kernel604:
+kernel609:
 	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-kernel605:
+kernel610:
 	VMOVUPS   (R12), Y3
 	VCMPPS    $0x00, Y2, Y3, Y3
 	VBLENDVPS Y3, Y1, Y0, Y3
 	VPXOR     Y3, Y1, Y1
 	CMPQ      add+32(FP), $+0
-	JEQ       only606
+	JEQ       only611
 	VMOVUPS   (R12)(AX*1), Y4
 	VADDPS    Y4, Y3, Y3
 
-only606:
+only611:
 	VMOVUPS Y3, (R12)(AX*1)
 	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     kernel605
+	JNZ     kernel610
 	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     kernel604
+	JNZ     kernel609
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), R8
 	DECQ    R9
-	JNZ     columns603
+	JNZ     columns608
 	MOVQ    columns+40(FP), R8
 	IMULQ   SI, R8
 	SUBQ    $+32, R8
@@ -11640,11 +11874,11 @@ only606:
 	SUBQ    R8, BX
 	ADDQ    $+32, DX
 	SUBQ    $+8, DI
-	JMP     whole601
+	JMP     whole606
 
-fewer602:
+fewer607:
 	TESTQ   DI, DI
-	JEQ     done607
+	JEQ     done612
 	XORQ    R9, R9
 	MOVQ    $+8, R8
 	SUBQ    DI, R8
@@ -11654,39 +11888,39 @@ fewer602:
 	MOVQ    DX, DI
 	MOVQ    columns+40(FP), R8
 
-columns608:
+columns613:
 	VMASKMOVPS (CX), Y3, Y1
 	VMASKMOVPS (BX), Y3, Y2
 	MOVQ       DI, R9
 	MOVQ       kernel+56(FP), R10
 
-kernel609:
+kernel614:
 	MOVQ R9, R11
 	MOVQ kernel+56(FP), R12
 
-kernel610:
+kernel615:
 	VMASKMOVPS (R11), Y3, Y4
 	VCMPPS     $0x00, Y2, Y4, Y4
 	VBLENDVPS  Y4, Y1, Y0, Y4
 	VPXOR      Y4, Y1, Y1
 	CMPQ       add+32(FP), $+0
-	JEQ        only611
+	JEQ        only616
 	VMASKMOVPS (R11)(AX*1), Y3, Y5
 	VADDPS     Y5, Y4, Y4
 
-only611:
+only616:
 	VMASKMOVPS Y4, Y3, (R11)(AX*1)
 	ADDQ       SI, R11
 	DECQ       R12
-	JNZ        kernel610
+	JNZ        kernel615
 	ADDQ       width+72(FP), R9
 	DECQ       R10
-	JNZ        kernel609
+	JNZ        kernel614
 	ADDQ       SI, CX
 	ADDQ       SI, BX
 	ADDQ       step+64(FP), DI
 	DECQ       R8
-	JNZ        columns608
+	JNZ        columns613
 	MOVQ       columns+40(FP), AX
 	IMULQ      SI, AX
 	SUBQ       $+32, AX
@@ -11694,7 +11928,7 @@ only611:
 	SUBQ       AX, BX
 	ADDQ       $+32, DX
 
-done607:
+done612:
 	VZEROUPPER
 	RET
 
@@ -11705,19 +11939,19 @@ TEXT ·moveAVX2(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-whole612:
+whole617:
 	CMPQ DX, $+64
-	JLT  fewer613
+	JLT  fewer618
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows614:
+rows619:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols615:
+cols620:
 	VMOVUPS (R9), Y0
 	VMOVUPS 32(R9), Y1
 	VMOVUPS 64(R9), Y2
@@ -11727,7 +11961,7 @@ cols615:
 	VMOVUPS 192(R9), Y6
 	VMOVUPS 224(R9), Y7
 	CMPQ    add+72(FP), $+0
-	JEQ     only616
+	JEQ     only621
 	VMOVUPS (R8), Y8
 	VADDPS  Y8, Y0, Y0
 	VMOVUPS 32(R8), Y8
@@ -11745,7 +11979,7 @@ cols615:
 	VMOVUPS 224(R8), Y8
 	VADDPS  Y8, Y7, Y7
 
-only616:
+only621:
 	VMOVUPS Y0, (R8)
 	VMOVUPS Y1, 32(R8)
 	VMOVUPS Y2, 64(R8)
@@ -11757,58 +11991,19 @@ only616:
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols615
-	ADDQ    dstRow+8(FP), BX
-	ADDQ    srcRow+32(FP), SI
-	DECQ    DI
-	JNZ     rows614
-	ADDQ    $+256, AX
-	ADDQ    $+256, CX
-	SUBQ    $+64, DX
-	JMP     whole612
-
-fewer613:
-whole617:
-	CMPQ DX, $+16
-	JLT  fewer618
-	MOVQ AX, BX
-	MOVQ CX, SI
-	MOVQ rows+48(FP), DI
-
-rows619:
-	MOVQ BX, R8
-	MOVQ SI, R9
-	MOVQ cols+56(FP), R10
-
-cols620:
-	VMOVUPS (R9), Y0
-	VMOVUPS 32(R9), Y1
-	CMPQ    add+72(FP), $+0
-	JEQ     only621
-	VMOVUPS (R8), Y2
-	VADDPS  Y2, Y0, Y0
-	VMOVUPS 32(R8), Y2
-	VADDPS  Y2, Y1, Y1
-
-only621:
-	VMOVUPS Y0, (R8)
-	VMOVUPS Y1, 32(R8)
-	ADDQ    dstColumn+16(FP), R8
-	ADDQ    srcColumn+40(FP), R9
-	DECQ    R10
 	JNZ     cols620
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
 	JNZ     rows619
-	ADDQ    $+64, AX
-	ADDQ    $+64, CX
-	SUBQ    $+16, DX
+	ADDQ    $+256, AX
+	ADDQ    $+256, CX
+	SUBQ    $+64, DX
 	JMP     whole617
 
 fewer618:
 whole622:
-	CMPQ DX, $+8
+	CMPQ DX, $+16
 	JLT  fewer623
 	MOVQ AX, BX
 	MOVQ CX, SI
@@ -11821,13 +12016,17 @@ rows624:
 
 cols625:
 	VMOVUPS (R9), Y0
+	VMOVUPS 32(R9), Y1
 	CMPQ    add+72(FP), $+0
 	JEQ     only626
-	VMOVUPS (R8), Y1
-	VADDPS  Y1, Y0, Y0
+	VMOVUPS (R8), Y2
+	VADDPS  Y2, Y0, Y0
+	VMOVUPS 32(R8), Y2
+	VADDPS  Y2, Y1, Y1
 
 only626:
 	VMOVUPS Y0, (R8)
+	VMOVUPS Y1, 32(R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
@@ -11836,14 +12035,49 @@ only626:
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
 	JNZ     rows624
-	ADDQ    $+32, AX
-	ADDQ    $+32, CX
-	SUBQ    $+8, DX
+	ADDQ    $+64, AX
+	ADDQ    $+64, CX
+	SUBQ    $+16, DX
 	JMP     whole622
 
 fewer623:
+whole627:
+	CMPQ DX, $+8
+	JLT  fewer628
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
+
+rows629:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
+
+cols630:
+	VMOVUPS (R9), Y0
+	CMPQ    add+72(FP), $+0
+	JEQ     only631
+	VMOVUPS (R8), Y1
+	VADDPS  Y1, Y0, Y0
+
+only631:
+	VMOVUPS Y0, (R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols630
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
+	DECQ    DI
+	JNZ     rows629
+	ADDQ    $+32, AX
+	ADDQ    $+32, CX
+	SUBQ    $+8, DX
+	JMP     whole627
+
+fewer628:
 	TESTQ   DX, DX
-	JEQ     done627
+	JEQ     done632
 	XORQ    SI, SI
 	MOVQ    $+8, BX
 	SUBQ    DX, BX
@@ -11854,32 +12088,32 @@ fewer623:
 	MOVQ    CX, BX
 	MOVQ    rows+48(FP), SI
 
-rows628:
+rows633:
 	MOVQ DX, DI
 	MOVQ BX, R8
 	MOVQ cols+56(FP), R9
 
-cols629:
+cols634:
 	VMASKMOVPS (R8), Y0, Y1
 	CMPQ       add+72(FP), $+0
-	JEQ        only630
+	JEQ        only635
 	VMASKMOVPS (DI), Y0, Y2
 	VADDPS     Y2, Y1, Y1
 
-only630:
+only635:
 	VMASKMOVPS Y1, Y0, (DI)
 	ADDQ       dstColumn+16(FP), DI
 	ADDQ       srcColumn+40(FP), R8
 	DECQ       R9
-	JNZ        cols629
+	JNZ        cols634
 	ADDQ       dstRow+8(FP), DX
 	ADDQ       srcRow+32(FP), BX
 	DECQ       SI
-	JNZ        rows628
+	JNZ        rows633
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 
-done627:
+done632:
 	VZEROUPPER
 	RET
 
@@ -11892,13 +12126,13 @@ TEXT ·depthwiseAVX2(SB), NOSPLIT, $0-96
 	SHLQ         $0x02, AX
 	MOVQ         windows+32(FP), CX
 
-windows631:
+windows636:
 	XORQ DX, DX
 	MOVQ channels+40(FP), BX
 
-whole632:
+whole637:
 	CMPQ    BX, $+64
-	JLT     fewer633
+	JLT     fewer638
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -11915,12 +12149,12 @@ whole632:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows634:
+rows639:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns635:
+columns640:
 	VMOVUPS     (R9), Y10
 	VMOVUPS     (R10), Y11
 	VFMADD231PS Y10, Y11, Y2
@@ -11948,11 +12182,11 @@ columns635:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns635
+	JNZ         columns640
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows634
+	JNZ         rows639
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -11981,12 +12215,12 @@ columns635:
 	VMOVUPS     Y9, 224(SI)
 	ADDQ        $+256, DX
 	SUBQ        $+64, BX
-	JMP         whole632
+	JMP         whole637
 
-fewer633:
-whole636:
+fewer638:
+whole641:
 	CMPQ    BX, $+32
-	JLT     fewer637
+	JLT     fewer642
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -11999,12 +12233,12 @@ whole636:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows638:
+rows643:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns639:
+columns644:
 	VMOVUPS     (R9), Y6
 	VMOVUPS     (R10), Y7
 	VFMADD231PS Y6, Y7, Y2
@@ -12020,11 +12254,11 @@ columns639:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns639
+	JNZ         columns644
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows638
+	JNZ         rows643
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -12041,12 +12275,12 @@ columns639:
 	VMOVUPS     Y5, 96(SI)
 	ADDQ        $+128, DX
 	SUBQ        $+32, BX
-	JMP         whole636
+	JMP         whole641
 
-fewer637:
-whole640:
+fewer642:
+whole645:
 	CMPQ    BX, $+16
-	JLT     fewer641
+	JLT     fewer646
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -12057,12 +12291,12 @@ whole640:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows642:
+rows647:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns643:
+columns648:
 	VMOVUPS     (R9), Y4
 	VMOVUPS     (R10), Y5
 	VFMADD231PS Y4, Y5, Y2
@@ -12072,11 +12306,11 @@ columns643:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns643
+	JNZ         columns648
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows642
+	JNZ         rows647
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -12087,12 +12321,12 @@ columns643:
 	VMOVUPS     Y3, 32(SI)
 	ADDQ        $+64, DX
 	SUBQ        $+16, BX
-	JMP         whole640
+	JMP         whole645
 
-fewer641:
-whole644:
+fewer646:
+whole649:
 	CMPQ    BX, $+8
-	JLT     fewer645
+	JLT     fewer650
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -12102,23 +12336,23 @@ whole644:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows646:
+rows651:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns647:
+columns652:
 	VMOVUPS     (R9), Y3
 	VMOVUPS     (R10), Y4
 	VFMADD231PS Y3, Y4, Y2
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns647
+	JNZ         columns652
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows646
+	JNZ         rows651
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -12126,11 +12360,11 @@ columns647:
 	VMOVUPS     Y2, (SI)
 	ADDQ        $+32, DX
 	SUBQ        $+8, BX
-	JMP         whole644
+	JMP         whole649
 
-fewer645:
+fewer650:
 	TESTQ      BX, BX
-	JEQ        done648
+	JEQ        done653
 	XORQ       DI, DI
 	MOVQ       $+8, SI
 	SUBQ       BX, SI
@@ -12146,23 +12380,23 @@ fewer645:
 	ADDQ       DX, SI
 	MOVQ       rows+48(FP), DI
 
-rows649:
+rows654:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ columns+56(FP), R10
 
-columns650:
+columns655:
 	VMASKMOVPS  (R8), Y2, Y4
 	VMASKMOVPS  (R9), Y2, Y5
 	VFMADD231PS Y4, Y5, Y3
 	ADDQ        AX, R8
 	ADDQ        weightColumn+80(FP), R9
 	DECQ        R10
-	JNZ         columns650
+	JNZ         columns655
 	ADDQ        width+72(FP), BX
 	ADDQ        AX, SI
 	DECQ        DI
-	JNZ         rows649
+	JNZ         rows654
 	MOVQ        dst+0(FP), BX
 	ADDQ        DX, BX
 	VMAXPS      Y3, Y0, Y3
@@ -12170,12 +12404,12 @@ columns650:
 	VMASKMOVPS  Y3, Y2, (BX)
 	ADDQ        $+32, DX
 
-done648:
+done653:
 	ADDQ AX, dst+0(FP)
 	MOVQ step+64(FP), DX
 	ADDQ DX, src+8(FP)
 	DECQ CX
-	JNZ  windows631
+	JNZ  windows636
 	VZEROUPPER
 	RET
 
@@ -12188,9 +12422,9 @@ TEXT ·relu6AVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest652
+	JLT          rest657
 
-loop651:
+loop656:
 	VMOVUPS (CX), Y2
 	VMAXPS  Y2, Y0, Y2
 	VMINPS  Y2, Y1, Y2
@@ -12210,13 +12444,13 @@ loop651:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop651
+	JGE     loop656
 
-rest652:
+rest657:
 	ADDQ $+32, DX
-	JLE  done654
+	JLE  done659
 
-tail653:
+tail658:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -12230,9 +12464,9 @@ tail653:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail653
+	JGT        tail658
 
-done654:
+done659:
 	VZEROUPPER
 	RET
 
@@ -12250,9 +12484,9 @@ TEXT ·hardSigmoidAVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest656
+	JLT          rest661
 
-loop655:
+loop660:
 	VMOVUPS (CX), Y4
 	VMULPS  Y3, Y4, Y4
 	VADDPS  Y2, Y4, Y4
@@ -12280,13 +12514,13 @@ loop655:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop655
+	JGE     loop660
 
-rest656:
+rest661:
 	ADDQ $+32, DX
-	JLE  done658
+	JLE  done663
 
-tail657:
+tail662:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -12302,9 +12536,9 @@ tail657:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail657
+	JGT        tail662
 
-done658:
+done663:
 	VZEROUPPER
 	RET
 
@@ -12325,9 +12559,9 @@ TEXT ·hardSwishAVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest660
+	JLT          rest665
 
-loop659:
+loop664:
 	VMOVUPS (CX), Y4
 	VMULPS  Y3, Y4, Y5
 	VADDPS  Y2, Y5, Y5
@@ -12359,13 +12593,13 @@ loop659:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop659
+	JGE     loop664
 
-rest660:
+rest665:
 	ADDQ $+32, DX
-	JLE  done662
+	JLE  done667
 
-tail661:
+tail666:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -12382,9 +12616,9 @@ tail661:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail661
+	JGT        tail666
 
-done662:
+done667:
 	VZEROUPPER
 	RET
 
@@ -12399,12 +12633,12 @@ TEXT ·winograd6AVX2(SB), NOSPLIT, $0-64
 	LEAQ (DI)(DI*4), R9
 	MOVQ groups+48(FP), R10
 
-groups663:
+groups668:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), SI
 	MOVQ n+56(FP), R11
 
-along664:
+along669:
 	VMOVUPS     (SI), Y0
 	VMOVUPS     (SI)(DI*1), Y1
 	VMOVUPS     (SI)(DI*2), Y2
@@ -12442,13 +12676,13 @@ along664:
 	ADDQ        $+32, AX
 	ADDQ        $+32, SI
 	SUBQ        $+8, R11
-	JGT         along664
+	JGT         along669
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R10
-	JNZ         groups663
+	JNZ         groups668
 	VZEROUPPER
 	RET
 
@@ -12512,12 +12746,12 @@ TEXT ·winograd4AVX2(SB), NOSPLIT, $0-64
 	LEAQ (SI)(SI*4), R8
 	MOVQ groups+48(FP), R9
 
-groups665:
+groups670:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), BX
 	MOVQ n+56(FP), R10
 
-along666:
+along671:
 	VMOVUPS     (BX), Y0
 	VMOVUPS     (BX)(SI*1), Y1
 	VMOVUPS     (BX)(SI*2), Y2
@@ -12549,13 +12783,13 @@ along666:
 	ADDQ        $+32, AX
 	ADDQ        $+32, BX
 	SUBQ        $+8, R10
-	JGT         along666
+	JGT         along671
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R9
-	JNZ         groups665
+	JNZ         groups670
 	VZEROUPPER
 	RET
 
@@ -12588,12 +12822,12 @@ TEXT ·winograd2AVX2(SB), NOSPLIT, $0-64
 	LEAQ (BX)(BX*4), DI
 	MOVQ groups+48(FP), R8
 
-groups667:
+groups672:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), DX
 	MOVQ n+56(FP), R9
 
-along668:
+along673:
 	VMOVUPS     (DX), Y0
 	VMOVUPS     (DX)(BX*1), Y1
 	VMOVUPS     (DX)(BX*2), Y2
@@ -12615,13 +12849,13 @@ along668:
 	ADDQ        $+32, AX
 	ADDQ        $+32, DX
 	SUBQ        $+8, R9
-	JGT         along668
+	JGT         along673
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R8
-	JNZ         groups667
+	JNZ         groups672
 	VZEROUPPER
 	RET
 
@@ -12643,7 +12877,7 @@ TEXT ·peakAVX2(SB), NOSPLIT, $0-8
 	VXORPS Y11, Y11, Y11
 	VXORPS Y12, Y12, Y12
 
-loop669:
+loop674:
 	VFMADD231PS Y12, Y12, Y0
 	VFMADD231PS Y12, Y12, Y1
 	VFMADD231PS Y12, Y12, Y2
@@ -12657,7 +12891,7 @@ loop669:
 	VFMADD231PS Y12, Y12, Y10
 	VFMADD231PS Y12, Y12, Y11
 	DECQ        AX
-	JNZ         loop669
+	JNZ         loop674
 	VZEROUPPER
 	RET
 
@@ -12669,13 +12903,13 @@ TEXT ·strip12xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row670:
+row675:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done672
+	JEQ     done677
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -12689,7 +12923,7 @@ row670:
 	VMOVUPS 320(SI), Y10
 	VMOVUPS 352(SI), Y11
 
-term671:
+term676:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -12707,7 +12941,7 @@ term671:
 	VFMADD231PS  320(R8), Y12, Y10
 	VFMADD231PS  352(R8), Y12, Y11
 	DECL         DI
-	JNZ          term671
+	JNZ          term676
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -12721,9 +12955,9 @@ term671:
 	VMOVUPS      Y10, 320(SI)
 	VMOVUPS      Y11, 352(SI)
 
-done672:
+done677:
 	DECQ BX
-	JNZ  row670
+	JNZ  row675
 	VZEROUPPER
 	RET
 
@@ -12735,13 +12969,13 @@ TEXT ·strip8xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row673:
+row678:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done675
+	JEQ     done680
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -12751,7 +12985,7 @@ row673:
 	VMOVUPS 192(SI), Y6
 	VMOVUPS 224(SI), Y7
 
-term674:
+term679:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -12765,7 +12999,7 @@ term674:
 	VFMADD231PS  192(R8), Y8, Y6
 	VFMADD231PS  224(R8), Y8, Y7
 	DECL         DI
-	JNZ          term674
+	JNZ          term679
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -12775,9 +13009,9 @@ term674:
 	VMOVUPS      Y6, 192(SI)
 	VMOVUPS      Y7, 224(SI)
 
-done675:
+done680:
 	DECQ BX
-	JNZ  row673
+	JNZ  row678
 	VZEROUPPER
 	RET
 
@@ -12789,19 +13023,19 @@ TEXT ·strip4xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row676:
+row681:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done678
+	JEQ     done683
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
 	VMOVUPS 96(SI), Y3
 
-term677:
+term682:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -12811,15 +13045,15 @@ term677:
 	VFMADD231PS  64(R8), Y4, Y2
 	VFMADD231PS  96(R8), Y4, Y3
 	DECL         DI
-	JNZ          term677
+	JNZ          term682
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
 	VMOVUPS      Y3, 96(SI)
 
-done678:
+done683:
 	DECQ BX
-	JNZ  row676
+	JNZ  row681
 	VZEROUPPER
 	RET
 
@@ -12831,17 +13065,17 @@ TEXT ·strip2xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row679:
+row684:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done681
+	JEQ     done686
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 
-term680:
+term685:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -12849,13 +13083,13 @@ term680:
 	VFMADD231PS  (R8), Y2, Y0
 	VFMADD231PS  32(R8), Y2, Y1
 	DECL         DI
-	JNZ          term680
+	JNZ          term685
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 
-done681:
+done686:
 	DECQ BX
-	JNZ  row679
+	JNZ  row684
 	VZEROUPPER
 	RET
 
@@ -12867,28 +13101,28 @@ TEXT ·strip1xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row682:
+row687:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done684
+	JEQ     done689
 	VMOVUPS (SI), Y0
 
-term683:
+term688:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Y1
 	VFMADD231PS  (R8), Y1, Y0
 	DECL         DI
-	JNZ          term683
+	JNZ          term688
 	VMOVUPS      Y0, (SI)
 
-done684:
+done689:
 	DECQ BX
-	JNZ  row682
+	JNZ  row687
 	VZEROUPPER
 	RET
 
@@ -12901,7 +13135,7 @@ TEXT ·tileNT1x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), DX
 	MOVQ bStride+40(FP), DX
 
-next685:
+next690:
 	MOVQ   a+16(FP), BX
 	LEAQ   (DX)(DX*2), DI
 	MOVQ   k+48(FP), R8
@@ -12911,7 +13145,7 @@ next685:
 	VXORPS Y2, Y2, Y2
 	VXORPS Y3, Y3, Y3
 
-loop686:
+loop691:
 	VMOVUPS      (BX), Y4
 	VMOVUPS      (SI), Y5
 	VFMADD231PS  Y4, Y5, Y0
@@ -12924,7 +13158,7 @@ loop686:
 	ADDQ         $+32, BX
 	ADDQ         $+32, SI
 	SUBQ         $+8, R8
-	JGT          loop686
+	JGT          loop691
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -12935,7 +13169,7 @@ loop686:
 	ADDQ         $+16, AX
 	LEAQ         (CX)(DX*4), CX
 	DECQ         count+56(FP)
-	JNZ          next685
+	JNZ          next690
 	VZEROUPPER
 	RET
 
@@ -12948,7 +13182,7 @@ TEXT ·tileNT2x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), BX
 	MOVQ bStride+40(FP), SI
 
-next687:
+next692:
 	MOVQ   a+16(FP), DI
 	LEAQ   (SI)(SI*2), R9
 	MOVQ   k+48(FP), R10
@@ -12962,7 +13196,7 @@ next687:
 	VXORPS Y6, Y6, Y6
 	VXORPS Y7, Y7, Y7
 
-loop688:
+loop693:
 	VMOVUPS      (DI), Y8
 	VMOVUPS      (DI)(BX*1), Y9
 	VMOVUPS      (R8), Y10
@@ -12980,7 +13214,7 @@ loop688:
 	ADDQ         $+32, DI
 	ADDQ         $+32, R8
 	SUBQ         $+8, R10
-	JGT          loop688
+	JGT          loop693
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -12998,7 +13232,7 @@ loop688:
 	ADDQ         $+16, AX
 	LEAQ         (DX)(SI*4), DX
 	DECQ         count+56(FP)
-	JNZ          next687
+	JNZ          next692
 	VZEROUPPER
 	RET
 
@@ -13011,7 +13245,7 @@ TEXT ·tileNT3x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), BX
 	MOVQ bStride+40(FP), SI
 
-next689:
+next694:
 	MOVQ   a+16(FP), DI
 	LEAQ   (SI)(SI*2), R9
 	MOVQ   k+48(FP), R10
@@ -13029,7 +13263,7 @@ next689:
 	VXORPS Y10, Y10, Y10
 	VXORPS Y11, Y11, Y11
 
-loop690:
+loop695:
 	VMOVUPS      (DI), Y12
 	VMOVUPS      (DI)(BX*1), Y13
 	VMOVUPS      (DI)(BX*2), Y14
@@ -13052,7 +13286,7 @@ loop690:
 	ADDQ         $+32, DI
 	ADDQ         $+32, R8
 	SUBQ         $+8, R10
-	JGT          loop690
+	JGT          loop695
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -13077,7 +13311,7 @@ loop690:
 	ADDQ         $+16, AX
 	LEAQ         (DX)(SI*4), DX
 	DECQ         count+56(FP)
-	JNZ          next689
+	JNZ          next694
 	VZEROUPPER
 	RET
 
@@ -13106,9 +13340,9 @@ TEXT ·panelTile4AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest692
+	JLT        rest697
 
-loop691:
+loop696:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13171,13 +13405,13 @@ loop691:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop691
+	JGE          loop696
 
-rest692:
+rest697:
 	ADDQ $+4, DI
-	JEQ  done694
+	JEQ  done699
 
-tail693:
+tail698:
 	VMOVUPS      (BX), Y8
 	VMOVUPS      32(BX), Y9
 	VBROADCASTSS (AX), Y10
@@ -13195,16 +13429,16 @@ tail693:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail693
+	JNZ          tail698
 
-done694:
+done699:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y8
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd695
+	JEQ          noAdd700
 	VFMADD213PS  (AX), Y8, Y0
 	VFMADD213PS  32(AX), Y8, Y1
 	VFMADD213PS  (AX)(CX*1), Y8, Y2
@@ -13213,11 +13447,11 @@ done694:
 	VFMADD213PS  32(AX)(CX*2), Y8, Y5
 	VFMADD213PS  (AX)(DX*1), Y8, Y6
 	VFMADD213PS  32(AX)(DX*1), Y8, Y7
-	JMP          scaled696
+	JMP          scaled701
 
-noAdd695:
+noAdd700:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled696
+	JEQ    scaled701
 	VMULPS Y8, Y0, Y0
 	VMULPS Y8, Y1, Y1
 	VMULPS Y8, Y2, Y2
@@ -13227,9 +13461,9 @@ noAdd695:
 	VMULPS Y8, Y6, Y6
 	VMULPS Y8, Y7, Y7
 
-scaled696:
+scaled701:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias697
+	JEQ     noBias702
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y8
 	VADDPS  Y8, Y0, Y0
@@ -13242,9 +13476,9 @@ scaled696:
 	VADDPS  Y8, Y5, Y5
 	VADDPS  Y8, Y7, Y7
 
-noBias697:
+noBias702:
 	TESTQ  $0x00000004, BX
-	JEQ    store698
+	JEQ    store703
 	VXORPS Y8, Y8, Y8
 	VMAXPS Y0, Y8, Y0
 	VMAXPS Y1, Y8, Y1
@@ -13255,7 +13489,7 @@ noBias697:
 	VMAXPS Y6, Y8, Y6
 	VMAXPS Y7, Y8, Y7
 
-store698:
+store703:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13295,9 +13529,9 @@ TEXT ·panelTile5AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest700
+	JLT        rest705
 
-loop699:
+loop704:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13372,13 +13606,13 @@ loop699:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop699
+	JGE          loop704
 
-rest700:
+rest705:
 	ADDQ $+4, DI
-	JEQ  done702
+	JEQ  done707
 
-tail701:
+tail706:
 	VMOVUPS      (BX), Y10
 	VMOVUPS      32(BX), Y11
 	VBROADCASTSS (AX), Y12
@@ -13399,16 +13633,16 @@ tail701:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail701
+	JNZ          tail706
 
-done702:
+done707:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y10
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd703
+	JEQ          noAdd708
 	VFMADD213PS  (AX), Y10, Y0
 	VFMADD213PS  32(AX), Y10, Y1
 	VFMADD213PS  (AX)(CX*1), Y10, Y2
@@ -13419,11 +13653,11 @@ done702:
 	VFMADD213PS  32(AX)(DX*1), Y10, Y7
 	VFMADD213PS  (AX)(CX*4), Y10, Y8
 	VFMADD213PS  32(AX)(CX*4), Y10, Y9
-	JMP          scaled704
+	JMP          scaled709
 
-noAdd703:
+noAdd708:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled704
+	JEQ    scaled709
 	VMULPS Y10, Y0, Y0
 	VMULPS Y10, Y1, Y1
 	VMULPS Y10, Y2, Y2
@@ -13435,9 +13669,9 @@ noAdd703:
 	VMULPS Y10, Y8, Y8
 	VMULPS Y10, Y9, Y9
 
-scaled704:
+scaled709:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias705
+	JEQ     noBias710
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y10
 	VADDPS  Y10, Y0, Y0
@@ -13452,9 +13686,9 @@ scaled704:
 	VADDPS  Y10, Y7, Y7
 	VADDPS  Y10, Y9, Y9
 
-noBias705:
+noBias710:
 	TESTQ  $0x00000004, BX
-	JEQ    store706
+	JEQ    store711
 	VXORPS Y10, Y10, Y10
 	VMAXPS Y0, Y10, Y0
 	VMAXPS Y1, Y10, Y1
@@ -13467,7 +13701,7 @@ noBias705:
 	VMAXPS Y8, Y10, Y8
 	VMAXPS Y9, Y10, Y9
 
-store706:
+store711:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13514,9 +13748,9 @@ TEXT ·panelTile6AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), DI
 	MOVQ       k+48(FP), R8
 	SUBQ       $+4, R8
-	JLT        rest708
+	JLT        rest713
 
-loop707:
+loop712:
 	PREFETCHT1   (DI)
 	PREFETCHT1   64(DI)
 	ADDQ         $+128, DI
@@ -13603,13 +13837,13 @@ loop707:
 	ADDQ         $+16, AX
 	ADDQ         $+256, SI
 	SUBQ         $+4, R8
-	JGE          loop707
+	JGE          loop712
 
-rest708:
+rest713:
 	ADDQ $+4, R8
-	JEQ  done710
+	JEQ  done715
 
-tail709:
+tail714:
 	VMOVUPS      (SI), Y12
 	VMOVUPS      32(SI), Y13
 	VBROADCASTSS (AX), Y14
@@ -13633,9 +13867,9 @@ tail709:
 	ADDQ         $+4, AX
 	ADDQ         $+64, SI
 	DECQ         R8
-	JNZ          tail709
+	JNZ          tail714
 
-done710:
+done715:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
@@ -13643,7 +13877,7 @@ done710:
 	MOVQ         flags+72(FP), SI
 	VBROADCASTSS alpha+56(FP), Y12
 	TESTQ        $0x00000001, SI
-	JEQ          noAdd711
+	JEQ          noAdd716
 	VFMADD213PS  (AX), Y12, Y0
 	VFMADD213PS  32(AX), Y12, Y1
 	VFMADD213PS  (AX)(CX*1), Y12, Y2
@@ -13656,11 +13890,11 @@ done710:
 	VFMADD213PS  32(AX)(CX*4), Y12, Y9
 	VFMADD213PS  (AX)(BX*1), Y12, Y10
 	VFMADD213PS  32(AX)(BX*1), Y12, Y11
-	JMP          scaled712
+	JMP          scaled717
 
-noAdd711:
+noAdd716:
 	TESTQ  $0x00000002, SI
-	JEQ    scaled712
+	JEQ    scaled717
 	VMULPS Y12, Y0, Y0
 	VMULPS Y12, Y1, Y1
 	VMULPS Y12, Y2, Y2
@@ -13674,9 +13908,9 @@ noAdd711:
 	VMULPS Y12, Y10, Y10
 	VMULPS Y12, Y11, Y11
 
-scaled712:
+scaled717:
 	TESTQ   $0x00000008, SI
-	JEQ     noBias713
+	JEQ     noBias718
 	MOVQ    bias+64(FP), DI
 	VMOVUPS (DI), Y12
 	VADDPS  Y12, Y0, Y0
@@ -13693,9 +13927,9 @@ scaled712:
 	VADDPS  Y12, Y9, Y9
 	VADDPS  Y12, Y11, Y11
 
-noBias713:
+noBias718:
 	TESTQ  $0x00000004, SI
-	JEQ    store714
+	JEQ    store719
 	VXORPS Y12, Y12, Y12
 	VMAXPS Y0, Y12, Y0
 	VMAXPS Y1, Y12, Y1
@@ -13710,7 +13944,7 @@ noBias713:
 	VMAXPS Y10, Y12, Y10
 	VMAXPS Y11, Y12, Y11
 
-store714:
+store719:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13740,9 +13974,9 @@ TEXT ·lstmGradAVX2(SB), NOSPLIT, $0-192
 	MOVQ         dc_base+168(FP), R9
 	MOVQ         in_len+8(FP), R10
 	SUBQ         $+8, R10
-	JLT          rest716
+	JLT          rest721
 
-loop715:
+loop720:
 	VMOVUPS      (CX), Y1
 	VMOVUPS      (SI), Y2
 	VMOVUPS      (R8), Y3
@@ -13787,13 +14021,13 @@ loop715:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGE          loop715
+	JGE          loop720
 
-rest716:
+rest721:
 	ADDQ $+8, R10
-	JLE  done718
+	JLE  done723
 
-tail717:
+tail722:
 	XORQ         R12, R12
 	MOVQ         $+8, R11
 	SUBQ         R10, R11
@@ -13844,9 +14078,9 @@ tail717:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGT          tail717
+	JGT          tail722
 
-done718:
+done723:
 	VZEROUPPER
 	RET
 
@@ -13861,12 +14095,12 @@ TEXT ·quantiseRowAVX2(SB), NOSPLIT, $0-52
 	VBROADCASTSS word7fffffffAVX2<>+0(SB), Y1
 	XORQ         BX, BX
 
-loop719:
+loop724:
 	VPAND        (CX)(BX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop719
+	JLT          loop724
 	VPAND        (CX)(DX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	VEXTRACTF128 $0x01, Y0, X1
@@ -13882,7 +14116,7 @@ loop719:
 	VBROADCASTSS X1, Y1
 	XORQ         BX, BX
 
-loop720:
+loop725:
 	VMULPS       (CX)(BX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X3
@@ -13891,7 +14125,7 @@ loop720:
 	VMOVQ        X2, (AX)(BX*1)
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop720
+	JLT          loop725
 	VMULPS       (CX)(DX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X1
@@ -13913,14 +14147,14 @@ TEXT ·rowInt8AVX2(SB), NOSPLIT, $0-72
 	ADDQ         DX, BX
 	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
 
-whole721:
+whole726:
 	CMPQ   CX, $+16
-	JLT    fewer722
+	JLT    fewer727
 	MOVQ   DX, DI
 	VXORPS Y1, Y1, Y1
 	VXORPS Y2, Y2, Y2
 
-loop723:
+loop728:
 	VMOVUPS      64(SI), Y3
 	VMOVUPS      96(SI), Y4
 	VPBROADCASTD (DI), Y5
@@ -13936,24 +14170,24 @@ loop723:
 	ADDQ         $0x40, SI
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop723
+	JNE          loop728
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	VMOVUPS      Y2, (AX)
 	ADDQ         $+32, AX
 	LEAQ         64(SI), SI
 	SUBQ         $+16, CX
-	JMP          whole721
+	JMP          whole726
 
-fewer722:
-whole724:
+fewer727:
+whole729:
 	CMPQ   CX, $+8
-	JLT    fewer725
+	JLT    fewer730
 	MOVQ   DX, DI
 	MOVQ   SI, R8
 	VXORPS Y1, Y1, Y1
 
-loop726:
+loop731:
 	VMOVUPS      64(R8), Y2
 	VPBROADCASTD (DI), Y3
 	VPABSB       Y3, Y4
@@ -13964,16 +14198,16 @@ loop726:
 	ADDQ         $0x40, R8
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop726
+	JNE          loop731
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 	SUBQ         $+8, CX
-	JMP          whole724
+	JMP          whole729
 
-fewer725:
+fewer730:
 	TESTQ   CX, CX
-	JEQ     done727
+	JEQ     done732
 	XORQ    R8, R8
 	MOVQ    $+8, DI
 	SUBQ    CX, DI
@@ -13984,7 +14218,7 @@ fewer725:
 	MOVQ    SI, DX
 	VXORPS  Y2, Y2, Y2
 
-loop728:
+loop733:
 	VMOVUPS      64(DX), Y3
 	VPBROADCASTD (CX), Y4
 	VPABSB       Y4, Y5
@@ -13995,11 +14229,11 @@ loop728:
 	ADDQ         $0x40, DX
 	ADDQ         $0x04, CX
 	CMPQ         CX, BX
-	JNE          loop728
+	JNE          loop733
 	VMASKMOVPS   Y2, Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 
-done727:
+done732:
 	VZEROUPPER
 	RET

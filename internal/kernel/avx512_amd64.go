@@ -559,6 +559,31 @@ func addScaledAVX512(acc []int64, q []int32, w int32)
 //go:noescape
 func addScaledDoubleAVX512(acc []float64, q []int32, w float64)
 
+// logisticGradientsAVX512 computes the gradients and Hessians of the logistic loss.
+//
+//go:noescape
+func logisticGradientsAVX512(d []int64, logits []float32, y []float32)
+
+// packGradientsAVX512 packs gradients with their Hessians, and sums the squared gradients.
+//
+//go:noescape
+func packGradientsAVX512(dst []int64, d []int64, offset uint64, dropped uint64, hessianBits uint64) (fractions int64, wholes int64)
+
+// groupBinsAVX512 maps bins to histogram cells. The bins above top are the upper tail.
+//
+//go:noescape
+func groupBinsAVX512(cells []uint16, bins []uint16, first uint16, top uint16, shift uint16, reciprocal uint16, limit uint16)
+
+// addMultiplesAVX512 computes dst = x + factor·y.
+//
+//go:noescape
+func addMultiplesAVX512(dst []uint16, x []uint16, y []uint8, factor uint16)
+
+// addInt64AVX512 computes dst += x.
+//
+//go:noescape
+func addInt64AVX512(dst []int64, x []int64)
+
 // maxPoolAVX512 implements MaxPool; step and width are in bytes.
 //
 //go:noescape

@@ -14645,6 +14645,244 @@ done744:
 	VZEROUPPER
 	RET
 
+// func logisticGradientsAVX512(d []int64, logits []float32, y []float32)
+// Requires: AVX, AVX512F
+TEXT ·logisticGradientsAVX512(SB), NOSPLIT, $0-72
+	VPXORD       Z0, Z0, Z0
+	VBROADCASTSD long3ff0000000000000AVX512<>+0(SB), Z1
+	VBROADCASTSD long40f0000000000000AVX512<>+0(SB), Z2
+	MOVQ         d_base+0(FP), AX
+	MOVQ         logits_base+24(FP), CX
+	MOVQ         y_base+48(FP), DX
+	MOVQ         d_len+8(FP), BX
+	XORQ         SI, SI
+
+loop746:
+	VCVTPS2PD    (CX)(SI*4), Z3
+	VSUBPD       Z3, Z0, Z3
+	VBROADCASTSD longc03e000000000000AVX512<>+0(SB), Z4
+	VMAXPD       Z4, Z3, Z3
+	VBROADCASTSD long403e000000000000AVX512<>+0(SB), Z4
+	VMINPD       Z4, Z3, Z3
+	VBROADCASTSD long3ff71547652b82feAVX512<>+0(SB), Z4
+	VMULPD       Z4, Z3, Z4
+	VBROADCASTSD long4050200000000000AVX512<>+0(SB), Z5
+	VADDPD       Z5, Z4, Z4
+	VCVTTPD2DQ   Z4, Y5
+	VPMOVZXDQ    Y5, Z4
+	VBROADCASTSD long00000000000003bfAVX512<>+0(SB), Z6
+	VPADDQ       Z6, Z4, Z4
+	VPSLLQ       $0x34, Z4, Z4
+	VCVTDQ2PD    Y5, Z5
+	VBROADCASTSD long4050000000000000AVX512<>+0(SB), Z6
+	VSUBPD       Z6, Z5, Z5
+	VBROADCASTSD long3fe62e42fefa39efAVX512<>+0(SB), Z6
+	VMULPD       Z6, Z5, Z5
+	VSUBPD       Z5, Z3, Z5
+	VMULPD       Z5, Z5, Z3
+	VBROADCASTSD long3f81111111111111AVX512<>+0(SB), Z6
+	VMULPD       Z6, Z5, Z6
+	VBROADCASTSD long3fa5555555555555AVX512<>+0(SB), Z7
+	VADDPD       Z7, Z6, Z6
+	VMULPD       Z3, Z6, Z6
+	VBROADCASTSD long3fc5555555555555AVX512<>+0(SB), Z7
+	VMULPD       Z7, Z5, Z7
+	VBROADCASTSD long3fe0000000000000AVX512<>+0(SB), Z8
+	VADDPD       Z8, Z7, Z7
+	VADDPD       Z7, Z6, Z6
+	VMULPD       Z3, Z6, Z6
+	VBROADCASTSD long3ff0000000000000AVX512<>+0(SB), Z3
+	VADDPD       Z3, Z5, Z5
+	VADDPD       Z5, Z6, Z6
+	VMULPD       Z4, Z6, Z6
+	VADDPD       Z1, Z6, Z6
+	VDIVPD       Z6, Z1, Z6
+	VCVTPS2PD    (DX)(SI*4), Z3
+	VSUBPD       Z3, Z6, Z3
+	VMULPD       Z2, Z3, Z3
+	VSUBPD       Z6, Z1, Z4
+	VMULPD       Z6, Z4, Z4
+	VMULPD       Z2, Z4, Z4
+	VCVTTPD2DQ   Z3, Y3
+	VPMOVZXDQ    Y3, Z3
+	VCVTTPD2DQ   Z4, Y4
+	VPMOVZXDQ    Y4, Z4
+	VBROADCASTSD long0000000000000001AVX512<>+0(SB), Z5
+	VPADDQ       Z5, Z4, Z4
+	VPSLLQ       $0x20, Z4, Z4
+	VPORD        Z4, Z3, Z3
+	VMOVUPS      Z3, (AX)(SI*8)
+	ADDQ         $+8, SI
+	CMPQ         SI, BX
+	JLT          loop746
+	VZEROUPPER
+	RET
+
+DATA long40f0000000000000AVX512<>+0(SB)/8, $0x40f0000000000000
+GLOBL long40f0000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA longc03e000000000000AVX512<>+0(SB)/8, $0xc03e000000000000
+GLOBL longc03e000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long403e000000000000AVX512<>+0(SB)/8, $0x403e000000000000
+GLOBL long403e000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3ff71547652b82feAVX512<>+0(SB)/8, $0x3ff71547652b82fe
+GLOBL long3ff71547652b82feAVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long4050200000000000AVX512<>+0(SB)/8, $0x4050200000000000
+GLOBL long4050200000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long00000000000003bfAVX512<>+0(SB)/8, $0x00000000000003bf
+GLOBL long00000000000003bfAVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long4050000000000000AVX512<>+0(SB)/8, $0x4050000000000000
+GLOBL long4050000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fe62e42fefa39efAVX512<>+0(SB)/8, $0x3fe62e42fefa39ef
+GLOBL long3fe62e42fefa39efAVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3f81111111111111AVX512<>+0(SB)/8, $0x3f81111111111111
+GLOBL long3f81111111111111AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fa5555555555555AVX512<>+0(SB)/8, $0x3fa5555555555555
+GLOBL long3fa5555555555555AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fc5555555555555AVX512<>+0(SB)/8, $0x3fc5555555555555
+GLOBL long3fc5555555555555AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fe0000000000000AVX512<>+0(SB)/8, $0x3fe0000000000000
+GLOBL long3fe0000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long0000000000000001AVX512<>+0(SB)/8, $0x0000000000000001
+GLOBL long0000000000000001AVX512<>(SB), RODATA|NOPTR, $8
+
+// func packGradientsAVX512(dst []int64, d []int64, offset uint64, dropped uint64, hessianBits uint64) (fractions int64, wholes int64)
+// Requires: AVX, AVX2, AVX512DQ, AVX512F, AVX512VL
+TEXT ·packGradientsAVX512(SB), NOSPLIT, $0-88
+	VBROADCASTSD offset+48(FP), Z0
+	VBROADCASTSD dropped+56(FP), Z1
+	VBROADCASTSD hessianBits+64(FP), Z2
+	VBROADCASTSD long0000000000000001AVX512<>+0(SB), Z3
+	VBROADCASTSD long000000000000ffffAVX512<>+0(SB), Z4
+	VPXORD       Z5, Z5, Z5
+	VPXORD       Z6, Z6, Z6
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         d_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	XORQ         BX, BX
+
+loop747:
+	VMOVUPS       (CX)(BX*8), Z7
+	VPMULDQ       Z7, Z7, Z8
+	VPSRLQ        $0x20, Z8, Z9
+	VPADDQ        Z9, Z6, Z6
+	VPSRLQ        $0x10, Z8, Z9
+	VPANDD        Z4, Z9, Z9
+	VPADDQ        Z9, Z5, Z5
+	VPADDD        Z0, Z7, Z7
+	VPSRAVD       Z1, Z7, Z7
+	VPMULDQ       Z3, Z7, Z9
+	VPSLLVQ       Z2, Z9, Z9
+	VPSRLQ        $0x20, Z7, Z7
+	VPADDQ        Z9, Z7, Z7
+	VMOVUPS       Z7, (AX)(BX*8)
+	ADDQ          $+8, BX
+	CMPQ          BX, DX
+	JLT           loop747
+	VEXTRACTI64X4 $0x01, Z5, Y0
+	VPADDQ        Y0, Y5, Y5
+	VEXTRACTI64X2 $0x01, Y5, X0
+	VPADDQ        X0, X5, X5
+	VPSHUFD       $0x4e, X5, X0
+	VPADDQ        X0, X5, X5
+	VMOVQ         X5, AX
+	MOVQ          AX, fractions+72(FP)
+	VEXTRACTI64X4 $0x01, Z6, Y0
+	VPADDQ        Y0, Y6, Y6
+	VEXTRACTI64X2 $0x01, Y6, X0
+	VPADDQ        X0, X6, X6
+	VPSHUFD       $0x4e, X6, X0
+	VPADDQ        X0, X6, X6
+	VMOVQ         X6, AX
+	MOVQ          AX, wholes+80(FP)
+	VZEROUPPER
+	RET
+
+DATA long000000000000ffffAVX512<>+0(SB)/8, $0x000000000000ffff
+GLOBL long000000000000ffffAVX512<>(SB), RODATA|NOPTR, $8
+
+// func groupBinsAVX512(cells []uint16, bins []uint16, first uint16, top uint16, shift uint16, reciprocal uint16, limit uint16)
+// Requires: AVX, AVX512BW, AVX512F
+TEXT ·groupBinsAVX512(SB), NOSPLIT, $0-58
+	VPBROADCASTW first+48(FP), Z0
+	VPBROADCASTW top+50(FP), Z1
+	VPBROADCASTW shift+52(FP), Z2
+	VPBROADCASTW reciprocal+54(FP), Z3
+	VPBROADCASTW limit+56(FP), Z4
+	MOVQ         cells_base+0(FP), AX
+	MOVQ         bins_base+24(FP), CX
+	MOVQ         cells_len+8(FP), DX
+	XORQ         BX, BX
+
+loop748:
+	VMOVUPS  (CX)(BX*2), Z5
+	VPSUBUSW Z1, Z5, Z7
+	VPSUBUSW Z0, Z5, Z6
+	VPADDW   Z2, Z6, Z6
+	VPMULHUW Z3, Z6, Z6
+	VPMINUW  Z0, Z5, Z5
+	VPADDW   Z5, Z6, Z6
+	VPSLLW   $0x09, Z7, Z5
+	VPADDUSW Z5, Z6, Z6
+	VPMINUW  Z4, Z6, Z6
+	VPADDW   Z7, Z6, Z6
+	VMOVUPS  Z6, (AX)(BX*2)
+	ADDQ     $+32, BX
+	CMPQ     BX, DX
+	JLT      loop748
+	VZEROUPPER
+	RET
+
+// func addMultiplesAVX512(dst []uint16, x []uint16, y []uint8, factor uint16)
+// Requires: AVX, AVX512BW, AVX512F
+TEXT ·addMultiplesAVX512(SB), NOSPLIT, $0-74
+	VPBROADCASTW factor+72(FP), Z0
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         y_base+48(FP), DX
+	MOVQ         dst_len+8(FP), BX
+	XORQ         SI, SI
+
+loop749:
+	VPMOVZXBW (DX)(SI*1), Z1
+	VPMULLW   Z0, Z1, Z1
+	VPADDW    (CX)(SI*2), Z1, Z1
+	VMOVUPS   Z1, (AX)(SI*2)
+	ADDQ      $+32, SI
+	CMPQ      SI, BX
+	JLT       loop749
+	VZEROUPPER
+	RET
+
+// func addInt64AVX512(dst []int64, x []int64)
+// Requires: AVX, AVX512F
+TEXT ·addInt64AVX512(SB), NOSPLIT, $0-48
+	MOVQ dst_base+0(FP), AX
+	MOVQ x_base+24(FP), CX
+	MOVQ dst_len+8(FP), DX
+	XORQ BX, BX
+
+loop750:
+	VMOVUPS (CX)(BX*8), Z0
+	VPADDQ  (AX)(BX*8), Z0, Z0
+	VMOVUPS Z0, (AX)(BX*8)
+	ADDQ    $+8, BX
+	CMPQ    BX, DX
+	JLT     loop750
+	VZEROUPPER
+	RET
+
 // func maxPoolAVX512(dst *float32, src *float32, columns int, channels int, kernel int, step int, width int)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
@@ -14654,48 +14892,48 @@ TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
 	SHLQ $0x02, DX
 	MOVQ channels+24(FP), BX
 
-whole746:
+whole751:
 	CMPQ BX, $+16
-	JLT  fewer747
+	JLT  fewer752
 	MOVQ CX, SI
 	MOVQ columns+16(FP), DI
 
-columns748:
+columns753:
 	VMOVUPS (SI), Z0
 	MOVQ    SI, R8
 	MOVQ    kernel+32(FP), R9
 
-kernel749:
+kernel754:
 	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-kernel750:
+kernel755:
 	VMOVUPS   (R10), Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K1
 	VBLENDMPS Z0, Z1, K1, Z0
 	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       kernel750
+	JNZ       kernel755
 	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       kernel749
+	JNZ       kernel754
 	VMOVUPS   Z0, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), SI
 	DECQ      DI
-	JNZ       columns748
+	JNZ       columns753
 	MOVQ      columns+16(FP), SI
 	IMULQ     DX, SI
 	SUBQ      $+64, SI
 	SUBQ      SI, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, BX
-	JMP       whole746
+	JMP       whole751
 
-fewer747:
+fewer752:
 	TESTQ   BX, BX
-	JEQ     done751
+	JEQ     done756
 	MOVQ    $+16, SI
 	CMPQ    BX, SI
 	CMOVQLT BX, SI
@@ -14705,38 +14943,38 @@ fewer747:
 	MOVQ    CX, BX
 	MOVQ    columns+16(FP), SI
 
-columns752:
+columns757:
 	VMOVUPS.Z (BX), K1, Z0
 	MOVQ      BX, DI
 	MOVQ      kernel+32(FP), R8
 
-kernel753:
+kernel758:
 	MOVQ DI, R9
 	MOVQ kernel+32(FP), R10
 
-kernel754:
+kernel759:
 	VMOVUPS.Z (R9), K1, Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K2
 	VBLENDMPS Z0, Z1, K2, Z0
 	ADDQ      DX, R9
 	DECQ      R10
-	JNZ       kernel754
+	JNZ       kernel759
 	ADDQ      width+48(FP), DI
 	DECQ      R8
-	JNZ       kernel753
+	JNZ       kernel758
 	VMOVUPS   Z0, K1, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), BX
 	DECQ      SI
-	JNZ       columns752
+	JNZ       columns757
 	MOVQ      columns+16(FP), BX
 	IMULQ     DX, BX
 	SUBQ      $+64, BX
 	SUBQ      BX, AX
 	ADDQ      $+64, CX
 
-done751:
+done756:
 	VZEROUPPER
 	RET
 
@@ -14753,45 +14991,45 @@ TEXT ·routePoolAVX512(SB), NOSPLIT, $0-80
 	SHLQ   $0x02, SI
 	MOVQ   channels+48(FP), DI
 
-whole755:
+whole760:
 	CMPQ DI, $+16
-	JLT  fewer756
+	JLT  fewer761
 	MOVQ DX, R8
 	MOVQ columns+40(FP), R9
 
-columns757:
+columns762:
 	VMOVUPS (CX), Z1
 	VMOVUPS (BX), Z2
 	MOVQ    R8, R10
 	MOVQ    kernel+56(FP), R11
 
-kernel758:
+kernel763:
 	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-kernel759:
+kernel764:
 	VMOVUPS   (R12), Z3
 	VCMPPS    $0x00, Z2, Z3, K1
 	VBLENDMPS Z1, Z0, K1, Z4
 	VPXORD    Z4, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only760
+	JEQ       only765
 	VMOVUPS   (R12)(AX*1), Z3
 	VADDPS    Z3, Z4, Z4
 
-only760:
+only765:
 	VMOVUPS Z4, (R12)(AX*1)
 	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     kernel759
+	JNZ     kernel764
 	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     kernel758
+	JNZ     kernel763
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), R8
 	DECQ    R9
-	JNZ     columns757
+	JNZ     columns762
 	MOVQ    columns+40(FP), R8
 	IMULQ   SI, R8
 	SUBQ    $+64, R8
@@ -14799,11 +15037,11 @@ only760:
 	SUBQ    R8, BX
 	ADDQ    $+64, DX
 	SUBQ    $+16, DI
-	JMP     whole755
+	JMP     whole760
 
-fewer756:
+fewer761:
 	TESTQ   DI, DI
-	JEQ     done761
+	JEQ     done766
 	MOVQ    $+16, R8
 	CMPQ    DI, R8
 	CMOVQLT DI, R8
@@ -14813,39 +15051,39 @@ fewer756:
 	MOVQ    DX, DI
 	MOVQ    columns+40(FP), R8
 
-columns762:
+columns767:
 	VMOVUPS.Z (CX), K1, Z1
 	VMOVUPS.Z (BX), K1, Z2
 	MOVQ      DI, R9
 	MOVQ      kernel+56(FP), R10
 
-kernel763:
+kernel768:
 	MOVQ R9, R11
 	MOVQ kernel+56(FP), R12
 
-kernel764:
+kernel769:
 	VMOVUPS.Z (R11), K1, Z3
 	VCMPPS    $0x00, Z2, Z3, K2
 	VBLENDMPS Z1, Z0, K2, Z5
 	VPXORD    Z5, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only765
+	JEQ       only770
 	VMOVUPS.Z (R11)(AX*1), K1, Z3
 	VADDPS    Z3, Z5, Z5
 
-only765:
+only770:
 	VMOVUPS Z5, K1, (R11)(AX*1)
 	ADDQ    SI, R11
 	DECQ    R12
-	JNZ     kernel764
+	JNZ     kernel769
 	ADDQ    width+72(FP), R9
 	DECQ    R10
-	JNZ     kernel763
+	JNZ     kernel768
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), DI
 	DECQ    R8
-	JNZ     columns762
+	JNZ     columns767
 	MOVQ    columns+40(FP), AX
 	IMULQ   SI, AX
 	SUBQ    $+64, AX
@@ -14853,7 +15091,7 @@ only765:
 	SUBQ    AX, BX
 	ADDQ    $+64, DX
 
-done761:
+done766:
 	VZEROUPPER
 	RET
 
@@ -14864,19 +15102,19 @@ TEXT ·moveAVX512(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-whole766:
+whole771:
 	CMPQ DX, $+128
-	JLT  fewer767
+	JLT  fewer772
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows768:
+rows773:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols769:
+cols774:
 	VMOVUPS (R9), Z0
 	VMOVUPS 64(R9), Z1
 	VMOVUPS 128(R9), Z2
@@ -14886,7 +15124,7 @@ cols769:
 	VMOVUPS 384(R9), Z6
 	VMOVUPS 448(R9), Z7
 	CMPQ    add+72(FP), $+0
-	JEQ     only770
+	JEQ     only775
 	VMOVUPS (R8), Z8
 	VADDPS  Z8, Z0, Z0
 	VMOVUPS 64(R8), Z8
@@ -14904,7 +15142,7 @@ cols769:
 	VMOVUPS 448(R8), Z8
 	VADDPS  Z8, Z7, Z7
 
-only770:
+only775:
 	VMOVUPS Z0, (R8)
 	VMOVUPS Z1, 64(R8)
 	VMOVUPS Z2, 128(R8)
@@ -14916,58 +15154,19 @@ only770:
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols769
-	ADDQ    dstRow+8(FP), BX
-	ADDQ    srcRow+32(FP), SI
-	DECQ    DI
-	JNZ     rows768
-	ADDQ    $+512, AX
-	ADDQ    $+512, CX
-	SUBQ    $+128, DX
-	JMP     whole766
-
-fewer767:
-whole771:
-	CMPQ DX, $+32
-	JLT  fewer772
-	MOVQ AX, BX
-	MOVQ CX, SI
-	MOVQ rows+48(FP), DI
-
-rows773:
-	MOVQ BX, R8
-	MOVQ SI, R9
-	MOVQ cols+56(FP), R10
-
-cols774:
-	VMOVUPS (R9), Z0
-	VMOVUPS 64(R9), Z1
-	CMPQ    add+72(FP), $+0
-	JEQ     only775
-	VMOVUPS (R8), Z2
-	VADDPS  Z2, Z0, Z0
-	VMOVUPS 64(R8), Z2
-	VADDPS  Z2, Z1, Z1
-
-only775:
-	VMOVUPS Z0, (R8)
-	VMOVUPS Z1, 64(R8)
-	ADDQ    dstColumn+16(FP), R8
-	ADDQ    srcColumn+40(FP), R9
-	DECQ    R10
 	JNZ     cols774
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
 	JNZ     rows773
-	ADDQ    $+128, AX
-	ADDQ    $+128, CX
-	SUBQ    $+32, DX
+	ADDQ    $+512, AX
+	ADDQ    $+512, CX
+	SUBQ    $+128, DX
 	JMP     whole771
 
 fewer772:
 whole776:
-	CMPQ DX, $+16
+	CMPQ DX, $+32
 	JLT  fewer777
 	MOVQ AX, BX
 	MOVQ CX, SI
@@ -14980,13 +15179,17 @@ rows778:
 
 cols779:
 	VMOVUPS (R9), Z0
+	VMOVUPS 64(R9), Z1
 	CMPQ    add+72(FP), $+0
 	JEQ     only780
-	VMOVUPS (R8), Z1
-	VADDPS  Z1, Z0, Z0
+	VMOVUPS (R8), Z2
+	VADDPS  Z2, Z0, Z0
+	VMOVUPS 64(R8), Z2
+	VADDPS  Z2, Z1, Z1
 
 only780:
 	VMOVUPS Z0, (R8)
+	VMOVUPS Z1, 64(R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
@@ -14995,14 +15198,49 @@ only780:
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
 	JNZ     rows778
-	ADDQ    $+64, AX
-	ADDQ    $+64, CX
-	SUBQ    $+16, DX
+	ADDQ    $+128, AX
+	ADDQ    $+128, CX
+	SUBQ    $+32, DX
 	JMP     whole776
 
 fewer777:
+whole781:
+	CMPQ DX, $+16
+	JLT  fewer782
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
+
+rows783:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
+
+cols784:
+	VMOVUPS (R9), Z0
+	CMPQ    add+72(FP), $+0
+	JEQ     only785
+	VMOVUPS (R8), Z1
+	VADDPS  Z1, Z0, Z0
+
+only785:
+	VMOVUPS Z0, (R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols784
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
+	DECQ    DI
+	JNZ     rows783
+	ADDQ    $+64, AX
+	ADDQ    $+64, CX
+	SUBQ    $+16, DX
+	JMP     whole781
+
+fewer782:
 	TESTQ   DX, DX
-	JEQ     done781
+	JEQ     done786
 	MOVQ    $+16, BX
 	CMPQ    DX, BX
 	CMOVQLT DX, BX
@@ -15013,32 +15251,32 @@ fewer777:
 	MOVQ    CX, BX
 	MOVQ    rows+48(FP), SI
 
-rows782:
+rows787:
 	MOVQ DX, DI
 	MOVQ BX, R8
 	MOVQ cols+56(FP), R9
 
-cols783:
+cols788:
 	VMOVUPS.Z (R8), K1, Z0
 	CMPQ      add+72(FP), $+0
-	JEQ       only784
+	JEQ       only789
 	VMOVUPS.Z (DI), K1, Z1
 	VADDPS    Z1, Z0, Z0
 
-only784:
+only789:
 	VMOVUPS Z0, K1, (DI)
 	ADDQ    dstColumn+16(FP), DI
 	ADDQ    srcColumn+40(FP), R8
 	DECQ    R9
-	JNZ     cols783
+	JNZ     cols788
 	ADDQ    dstRow+8(FP), DX
 	ADDQ    srcRow+32(FP), BX
 	DECQ    SI
-	JNZ     rows782
+	JNZ     rows787
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 
-done781:
+done786:
 	VZEROUPPER
 	RET
 
@@ -15051,13 +15289,13 @@ TEXT ·depthwiseAVX512(SB), NOSPLIT, $0-96
 	SHLQ         $0x02, AX
 	MOVQ         windows+32(FP), CX
 
-windows785:
+windows790:
 	XORQ DX, DX
 	MOVQ channels+40(FP), BX
 
-whole786:
+whole791:
 	CMPQ    BX, $+128
-	JLT     fewer787
+	JLT     fewer792
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15074,12 +15312,12 @@ whole786:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows788:
+rows793:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns789:
+columns794:
 	VMOVUPS     (R9), Z10
 	VMOVUPS     (R10), Z11
 	VFMADD231PS Z10, Z11, Z2
@@ -15107,11 +15345,11 @@ columns789:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns789
+	JNZ         columns794
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows788
+	JNZ         rows793
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15140,12 +15378,12 @@ columns789:
 	VMOVUPS     Z9, 448(SI)
 	ADDQ        $+512, DX
 	SUBQ        $+128, BX
-	JMP         whole786
+	JMP         whole791
 
-fewer787:
-whole790:
+fewer792:
+whole795:
 	CMPQ    BX, $+64
-	JLT     fewer791
+	JLT     fewer796
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15158,12 +15396,12 @@ whole790:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows792:
+rows797:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns793:
+columns798:
 	VMOVUPS     (R9), Z6
 	VMOVUPS     (R10), Z7
 	VFMADD231PS Z6, Z7, Z2
@@ -15179,11 +15417,11 @@ columns793:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns793
+	JNZ         columns798
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows792
+	JNZ         rows797
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15200,12 +15438,12 @@ columns793:
 	VMOVUPS     Z5, 192(SI)
 	ADDQ        $+256, DX
 	SUBQ        $+64, BX
-	JMP         whole790
+	JMP         whole795
 
-fewer791:
-whole794:
+fewer796:
+whole799:
 	CMPQ    BX, $+32
-	JLT     fewer795
+	JLT     fewer800
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15216,12 +15454,12 @@ whole794:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows796:
+rows801:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns797:
+columns802:
 	VMOVUPS     (R9), Z4
 	VMOVUPS     (R10), Z5
 	VFMADD231PS Z4, Z5, Z2
@@ -15231,11 +15469,11 @@ columns797:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns797
+	JNZ         columns802
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows796
+	JNZ         rows801
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15246,12 +15484,12 @@ columns797:
 	VMOVUPS     Z3, 64(SI)
 	ADDQ        $+128, DX
 	SUBQ        $+32, BX
-	JMP         whole794
+	JMP         whole799
 
-fewer795:
-whole798:
+fewer800:
+whole803:
 	CMPQ    BX, $+16
-	JLT     fewer799
+	JLT     fewer804
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15261,23 +15499,23 @@ whole798:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows800:
+rows805:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns801:
+columns806:
 	VMOVUPS     (R9), Z3
 	VMOVUPS     (R10), Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns801
+	JNZ         columns806
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows800
+	JNZ         rows805
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15285,11 +15523,11 @@ columns801:
 	VMOVUPS     Z2, (SI)
 	ADDQ        $+64, DX
 	SUBQ        $+16, BX
-	JMP         whole798
+	JMP         whole803
 
-fewer799:
+fewer804:
 	TESTQ     BX, BX
-	JEQ       done802
+	JEQ       done807
 	MOVQ      $+16, SI
 	CMPQ      BX, SI
 	CMOVQLT   BX, SI
@@ -15305,23 +15543,23 @@ fewer799:
 	ADDQ      DX, SI
 	MOVQ      rows+48(FP), DI
 
-rows803:
+rows808:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ columns+56(FP), R10
 
-columns804:
+columns809:
 	VMOVUPS.Z   (R8), K1, Z3
 	VMOVUPS.Z   (R9), K1, Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R8
 	ADDQ        weightColumn+80(FP), R9
 	DECQ        R10
-	JNZ         columns804
+	JNZ         columns809
 	ADDQ        width+72(FP), BX
 	ADDQ        AX, SI
 	DECQ        DI
-	JNZ         rows803
+	JNZ         rows808
 	MOVQ        dst+0(FP), BX
 	ADDQ        DX, BX
 	VMAXPS      Z2, Z0, Z2
@@ -15329,12 +15567,12 @@ columns804:
 	VMOVUPS     Z2, K1, (BX)
 	ADDQ        $+64, DX
 
-done802:
+done807:
 	ADDQ AX, dst+0(FP)
 	MOVQ step+64(FP), DX
 	ADDQ DX, src+8(FP)
 	DECQ CX
-	JNZ  windows785
+	JNZ  windows790
 	VZEROUPPER
 	RET
 
@@ -15347,9 +15585,9 @@ TEXT ·relu6AVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest806
+	JLT          rest811
 
-loop805:
+loop810:
 	VMOVUPS (CX), Z2
 	VMAXPS  Z2, Z0, Z2
 	VMINPS  Z2, Z1, Z2
@@ -15369,13 +15607,13 @@ loop805:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop805
+	JGE     loop810
 
-rest806:
+rest811:
 	ADDQ $+64, DX
-	JLE  done808
+	JLE  done813
 
-tail807:
+tail812:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15389,9 +15627,9 @@ tail807:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail807
+	JGT       tail812
 
-done808:
+done813:
 	VZEROUPPER
 	RET
 
@@ -15409,9 +15647,9 @@ TEXT ·hardSigmoidAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest810
+	JLT          rest815
 
-loop809:
+loop814:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z4
 	VADDPS  Z2, Z4, Z4
@@ -15439,13 +15677,13 @@ loop809:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop809
+	JGE     loop814
 
-rest810:
+rest815:
 	ADDQ $+64, DX
-	JLE  done812
+	JLE  done817
 
-tail811:
+tail816:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15461,9 +15699,9 @@ tail811:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail811
+	JGT       tail816
 
-done812:
+done817:
 	VZEROUPPER
 	RET
 
@@ -15484,9 +15722,9 @@ TEXT ·hardSwishAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest814
+	JLT          rest819
 
-loop813:
+loop818:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z5
 	VADDPS  Z2, Z5, Z5
@@ -15518,13 +15756,13 @@ loop813:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop813
+	JGE     loop818
 
-rest814:
+rest819:
 	ADDQ $+64, DX
-	JLE  done816
+	JLE  done821
 
-tail815:
+tail820:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15541,9 +15779,9 @@ tail815:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail815
+	JGT       tail820
 
-done816:
+done821:
 	VZEROUPPER
 	RET
 
@@ -15558,12 +15796,12 @@ TEXT ·winograd6AVX512(SB), NOSPLIT, $0-64
 	LEAQ (DI)(DI*4), R9
 	MOVQ groups+48(FP), R10
 
-groups817:
+groups822:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), SI
 	MOVQ n+56(FP), R11
 
-along818:
+along823:
 	VMOVUPS     (SI), Z0
 	VMOVUPS     (SI)(DI*1), Z1
 	VMOVUPS     (SI)(DI*2), Z2
@@ -15601,13 +15839,13 @@ along818:
 	ADDQ        $+64, AX
 	ADDQ        $+64, SI
 	SUBQ        $+16, R11
-	JGT         along818
+	JGT         along823
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R10
-	JNZ         groups817
+	JNZ         groups822
 	VZEROUPPER
 	RET
 
@@ -15711,12 +15949,12 @@ TEXT ·winograd4AVX512(SB), NOSPLIT, $0-64
 	LEAQ (SI)(SI*4), R8
 	MOVQ groups+48(FP), R9
 
-groups819:
+groups824:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), BX
 	MOVQ n+56(FP), R10
 
-along820:
+along825:
 	VMOVUPS     (BX), Z0
 	VMOVUPS     (BX)(SI*1), Z1
 	VMOVUPS     (BX)(SI*2), Z2
@@ -15748,13 +15986,13 @@ along820:
 	ADDQ        $+64, AX
 	ADDQ        $+64, BX
 	SUBQ        $+16, R10
-	JGT         along820
+	JGT         along825
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R9
-	JNZ         groups819
+	JNZ         groups824
 	VZEROUPPER
 	RET
 
@@ -15803,12 +16041,12 @@ TEXT ·winograd2AVX512(SB), NOSPLIT, $0-64
 	LEAQ (BX)(BX*4), DI
 	MOVQ groups+48(FP), R8
 
-groups821:
+groups826:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), DX
 	MOVQ n+56(FP), R9
 
-along822:
+along827:
 	VMOVUPS     (DX), Z0
 	VMOVUPS     (DX)(BX*1), Z1
 	VMOVUPS     (DX)(BX*2), Z2
@@ -15830,13 +16068,13 @@ along822:
 	ADDQ        $+64, AX
 	ADDQ        $+64, DX
 	SUBQ        $+16, R9
-	JGT         along822
+	JGT         along827
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R8
-	JNZ         groups821
+	JNZ         groups826
 	VZEROUPPER
 	RET
 
@@ -15858,7 +16096,7 @@ TEXT ·peakAVX512(SB), NOSPLIT, $0-8
 	VPXORD Z11, Z11, Z11
 	VPXORD Z12, Z12, Z12
 
-loop823:
+loop828:
 	VFMADD231PS Z12, Z12, Z0
 	VFMADD231PS Z12, Z12, Z1
 	VFMADD231PS Z12, Z12, Z2
@@ -15872,7 +16110,7 @@ loop823:
 	VFMADD231PS Z12, Z12, Z10
 	VFMADD231PS Z12, Z12, Z11
 	DECQ        AX
-	JNZ         loop823
+	JNZ         loop828
 	VZEROUPPER
 	RET
 
@@ -15884,13 +16122,13 @@ TEXT ·strip12xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row824:
+row829:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done826
+	JEQ     done831
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -15904,7 +16142,7 @@ row824:
 	VMOVUPS 640(SI), Z10
 	VMOVUPS 704(SI), Z11
 
-term825:
+term830:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -15922,7 +16160,7 @@ term825:
 	VFMADD231PS  640(R8), Z12, Z10
 	VFMADD231PS  704(R8), Z12, Z11
 	DECL         DI
-	JNZ          term825
+	JNZ          term830
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -15936,9 +16174,9 @@ term825:
 	VMOVUPS      Z10, 640(SI)
 	VMOVUPS      Z11, 704(SI)
 
-done826:
+done831:
 	DECQ BX
-	JNZ  row824
+	JNZ  row829
 	VZEROUPPER
 	RET
 
@@ -15950,13 +16188,13 @@ TEXT ·strip8xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row827:
+row832:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done829
+	JEQ     done834
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -15966,7 +16204,7 @@ row827:
 	VMOVUPS 384(SI), Z6
 	VMOVUPS 448(SI), Z7
 
-term828:
+term833:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -15980,7 +16218,7 @@ term828:
 	VFMADD231PS  384(R8), Z8, Z6
 	VFMADD231PS  448(R8), Z8, Z7
 	DECL         DI
-	JNZ          term828
+	JNZ          term833
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -15990,9 +16228,9 @@ term828:
 	VMOVUPS      Z6, 384(SI)
 	VMOVUPS      Z7, 448(SI)
 
-done829:
+done834:
 	DECQ BX
-	JNZ  row827
+	JNZ  row832
 	VZEROUPPER
 	RET
 
@@ -16004,19 +16242,19 @@ TEXT ·strip4xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row830:
+row835:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done832
+	JEQ     done837
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
 	VMOVUPS 192(SI), Z3
 
-term831:
+term836:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -16026,15 +16264,15 @@ term831:
 	VFMADD231PS  128(R8), Z4, Z2
 	VFMADD231PS  192(R8), Z4, Z3
 	DECL         DI
-	JNZ          term831
+	JNZ          term836
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
 	VMOVUPS      Z3, 192(SI)
 
-done832:
+done837:
 	DECQ BX
-	JNZ  row830
+	JNZ  row835
 	VZEROUPPER
 	RET
 
@@ -16046,17 +16284,17 @@ TEXT ·strip2xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row833:
+row838:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done835
+	JEQ     done840
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 
-term834:
+term839:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -16064,13 +16302,13 @@ term834:
 	VFMADD231PS  (R8), Z2, Z0
 	VFMADD231PS  64(R8), Z2, Z1
 	DECL         DI
-	JNZ          term834
+	JNZ          term839
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 
-done835:
+done840:
 	DECQ BX
-	JNZ  row833
+	JNZ  row838
 	VZEROUPPER
 	RET
 
@@ -16082,28 +16320,28 @@ TEXT ·strip1xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row836:
+row841:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done838
+	JEQ     done843
 	VMOVUPS (SI), Z0
 
-term837:
+term842:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Z1
 	VFMADD231PS  (R8), Z1, Z0
 	DECL         DI
-	JNZ          term837
+	JNZ          term842
 	VMOVUPS      Z0, (SI)
 
-done838:
+done843:
 	DECQ BX
-	JNZ  row836
+	JNZ  row841
 	VZEROUPPER
 	RET
 
@@ -16118,12 +16356,12 @@ TEXT ·quantiseRowAVX512(SB), NOSPLIT, $0-52
 	VBROADCASTSS word7fffffffAVX512<>+0(SB), Z1
 	XORQ         BX, BX
 
-loop839:
+loop844:
 	VPANDD        (CX)(BX*4), Z1, Z2
 	VPMAXSD       Z2, Z0, Z0
 	ADDQ          $+16, BX
 	CMPQ          BX, DX
-	JLT           loop839
+	JLT           loop844
 	VPANDD        (CX)(DX*4), Z1, Z2
 	VPMAXSD       Z2, Z0, Z0
 	VEXTRACTF64X4 $0x01, Z0, Y1
@@ -16141,13 +16379,13 @@ loop839:
 	VBROADCASTSS  X1, Z1
 	XORQ          BX, BX
 
-loop840:
+loop845:
 	VMULPS    (CX)(BX*4), Z1, Z2
 	VCVTPS2DQ Z2, Z2
 	VPMOVSDB  Z2, (AX)(BX*1)
 	ADDQ      $+16, BX
 	CMPQ      BX, DX
-	JLT       loop840
+	JLT       loop845
 	VMULPS    (CX)(DX*4), Z1, Z2
 	VCVTPS2DQ Z2, Z2
 	VPMOVSDB  Z2, (AX)(DX*1)

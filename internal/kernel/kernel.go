@@ -32,7 +32,7 @@
 //
 // Integer results are identical everywhere. This covers conversions to and from fixed point, int8
 // products, sorted columns, dot products and scaled sums. AddScaledDouble is also identical
-// everywhere, because it rounds after each operation.
+// everywhere, because it rounds after each operation, and so are the kernels that train trees.
 //
 // Federated training does not require identical floating-point results. Rounding differences
 // between nodes are harmless, since nodes train on different rows anyway. Only the sum of updates
@@ -97,6 +97,8 @@ type path struct {
 	reluGrad    func(grad, y []float32)
 	sigmoidGrad func(grad, y []float32)
 	tanhGrad    func(grad, y []float32)
+
+	boosting boostingKernels
 
 	momentum func(w, v, g []float32, keep, decay, fromV, fromG float32)
 	adaptive func(w, m, v, g []float32, s AdaptiveStep)

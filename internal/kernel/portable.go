@@ -8,6 +8,7 @@ import "math"
 var portable = &path{
 	name:            "go",
 	width:           1,
+	boosting:        boostingGo,
 	product:         productGo,
 	transpose:       transposeGo,
 	axpby:           axpbyGo,

@@ -218,16 +218,10 @@ func Evaluate(
 func EvaluateByBatch(
 	t Task, p Predictor, outputs int, stats *schemas.Statistics, rows []schemas.Row, has ...[]int32,
 ) (sum model.Evaluation) {
-	width := stats.Schema().Features()
-	batch := min(len(rows), family.ChunkRows(max(width, outputs)))
-	x, y := make([]float32, batch*width), make([]float32, batch)
-	for len(rows) > 0 {
-		n := min(len(rows), batch)
-		stats.RowFeatures(rows[:n], x[:n*width])
-		stats.RowLabels(rows[:n], y[:n])
-		sum.Add(Evaluate(t, p, outputs, x[:n*width], y[:n], has[:min(n, len(has))]...))
-		rows, has = rows[n:], has[min(n, len(has)):]
-	}
+	batch := family.ChunkRows(max(stats.Schema().Features(), outputs))
+	schemas.EachBatch(stats, rows, batch, func(first int, x, y []float32) {
+		sum.Add(Evaluate(t, p, outputs, x, y, has[min(first, len(has)):]...))
+	})
 	return sum
 }
 

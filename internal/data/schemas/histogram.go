@@ -56,8 +56,9 @@ func (v view) countIn(histogram []int64, x float32) {
 		return
 	}
 	key := v.separateSigns(keyOf(x))
+	counters := (*[histogramLen]int64)(histogram)
 	for level := range levels {
-		histogram[counterOf(key, level)]++
+		counters[counterOf(key, level)]++
 	}
 }
 
@@ -71,7 +72,7 @@ func keyOf(x float32) uint32 {
 
 // counterOf returns the index of a key's counter at one level of a histogram.
 func counterOf(key uint32, level int) int {
-	return wholes + level*levelLen + int(key>>shiftOf(level))%levelLen
+	return wholes + level*levelLen + int(key>>(shiftOf(level)&31)%levelLen)
 }
 
 // shiftOf returns how many bits to shift a value's sort key to the right to get its histogram cell
@@ -190,7 +191,9 @@ func merged(atoms []atom) (out []atom) {
 // weight. A frequent value gets its own group. If there are at most n points, each gets its own
 // group.
 func divide(atoms []atom, n int) [][]atom {
-	pack := func(limit float64) (groups [][]atom) {
+	groups := make([][]atom, 0, n+1)
+	pack := func(limit float64) [][]atom {
+		groups = groups[:0]
 		from, count := 0, 0.0
 		for i, a := range atoms {
 			if count += a.count; count > limit && i > from {

@@ -719,10 +719,10 @@ func (c *Column) transform(x float64) float64 {
 	return x
 }
 
-// scale maps a value in the column's range to [0, 1].
-func (c *Column) scale(x float64) float64 {
-	low, high := c.transform(c.Min), c.transform(c.Max)
-	return (c.transform(x) - low) / (high - low)
+// scaling returns the start and the width of the column's range, after its transform.
+func (c *Column) scaling() (low, span float64) {
+	low = c.transform(c.Min)
+	return low, c.transform(c.Max) - low
 }
 
 // read parses a field of a file and writes the column's values to into. An empty field is a missing

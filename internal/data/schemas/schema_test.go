@@ -10,8 +10,10 @@ func FuzzScale(f *testing.F) {
 	f.Add(-1e308, 1e308, false)
 	f.Fuzz(func(t *testing.T, low, high float64, longTail bool) {
 		c := Column{Name: "x", Kind: Numeric, Min: low, Max: high, LongTail: longTail}
-		if c.validate() == nil && (c.scale(low) != 0 || c.scale(high) != 1) {
-			t.Fatalf("%+v: scaled range [%v, %v]", c, c.scale(low), c.scale(high))
+		from, span := c.scaling()
+		scale := func(x float64) float64 { return (c.transform(x) - from) / span }
+		if c.validate() == nil && (scale(low) != 0 || scale(high) != 1) {
+			t.Fatalf("%+v: scaled range [%v, %v]", c, scale(low), scale(high))
 		}
 	})
 }

@@ -71,48 +71,55 @@ func (s *Schema) labelLen() int {
 
 func Collect(s *Schema, rows []Row) []int64 {
 	sums, places := make([]int64, s.StatLen()), s.places()
-	label := s.LabelColumn()
-	place, counted := s.labelPlace(), label.Kind != Boolean && label.Kind != Numeric
-	for _, row := range rows {
+	label, standardLen := s.LabelColumn(), s.standardLen()
+	labelSums := sums[standardLen-s.labelLen():]
+	// Rows may be scattered in memory. A chunk stays in the CPU cache while all columns read it.
+	for chunk := range slices.Chunk(rows, collectRows) {
 		at := 0
 		for i := range s.Columns {
 			c := &s.Columns[i]
-			n := c.statLen()
-			if c.Name == s.Label || n == 0 {
-				continue
+			if n := c.statLen(); c.Name != s.Label && n > 0 {
+				c.collect(sums[at:at+n], chunk, places[i], true)
+				at += n
 			}
-			if x := row[places[i]]; !math.IsNaN(x) {
-				c.collect(sums[at:at+n], x)
-			}
-			at += n
 		}
-		if counted {
-			sums[at]++
+		if label.Kind == Boolean || label.Kind == Numeric {
+			label.collect(labelSums, chunk, s.labelPlace(), false)
 		} else {
-			label.collect(sums[at:], row[place])
+			labelSums[0] += int64(len(chunk))
 		}
-	}
-	if s.view.cuts() {
-		s.collectView(sums[s.standardLen():], rows)
+		if s.view.cuts() {
+			s.collectView(sums[standardLen:], chunk, places)
+		}
 	}
 	return sums
 }
 
-func (c *Column) collect(sums []int64, x float64) {
-	switch c.Kind {
-	case Numeric:
-		v := c.scale(x)
-		sums[0]++
-		if x == c.Min {
-			sums[1]++
+const collectRows = 512
+
+// collect adds the column's values, which are at index `place` of each row, to its sums.
+func (c *Column) collect(sums []int64, rows []Row, place int, skipsMissing bool) {
+	low, span := c.scaling()
+	for _, row := range rows {
+		x := row[place]
+		if skipsMissing && math.IsNaN(x) {
+			continue
 		}
-		sums[2] += int64(math.RoundToEven(v * StatGrid))
-		sums[3] += int64(math.RoundToEven(v * v * StatGrid))
-	case Category:
-		sums[int(x)]++
-	case Boolean:
-		sums[0]++
-		sums[1] += int64(x)
+		switch c.Kind {
+		case Numeric:
+			v := (c.transform(x) - low) / span
+			sums[0]++
+			if x == c.Min {
+				sums[1]++
+			}
+			sums[2] += int64(math.RoundToEven(v * StatGrid))
+			sums[3] += int64(math.RoundToEven(v * v * StatGrid))
+		case Category:
+			sums[int(x)]++
+		case Boolean:
+			sums[0]++
+			sums[1] += int64(x)
+		}
 	}
 }
 
@@ -226,8 +233,7 @@ func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 func (c *Column) standard(sums []int64, rows int64) (columnStats, error) {
 	cs, err := c.statistics(sums, rows)
 	if c.Kind == Numeric {
-		cs.low = c.transform(c.Min)
-		cs.span = c.transform(c.Max) - cs.low
+		cs.low, cs.span = c.scaling()
 	}
 	return cs, err
 }
@@ -505,6 +511,20 @@ func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
 	t.RowFeatures(rows, x)
 	t.RowLabels(rows, y)
 	return x, y
+}
+
+// EachBatch passes the result of Matrix to the callback, for at most `batch` rows at a time. `first`
+// is the index of the batch's first row. The callback must not retain x or y.
+func EachBatch(t *Statistics, rows []Row, batch int, do func(first int, x, y []float32)) {
+	width := t.schema.Features()
+	batch = min(batch, len(rows))
+	x, y := make([]float32, batch*width), make([]float32, batch)
+	for first := 0; first < len(rows); first += batch {
+		n := min(len(rows)-first, batch)
+		t.RowFeatures(rows[first:][:n], x[:n*width])
+		t.RowLabels(rows[first:][:n], y[:n])
+		do(first, x[:n*width], y[:n])
+	}
 }
 
 // RowLabels writes the label of each row to y, encoded as in Matrix.

@@ -30,8 +30,8 @@ func (s *Schema) histogramsLen() int {
 }
 
 // collectView adds the rows to the class counts and histograms in sums.
-func (s *Schema) collectView(sums []int64, rows []Row) {
-	places, classes := s.places(), s.classLen()
+func (s *Schema) collectView(sums []int64, rows []Row, places []int) {
+	classes := s.classLen()
 	label := places[s.label()]
 	if classes > 0 {
 		for _, row := range rows {

@@ -83,7 +83,14 @@ type Examples struct {
 	// Validate evaluates a model on the validation rows. The Task field turns the result into
 	// metrics. If Validate is nil, training runs all passes and keeps the parameters of the last
 	// one.
-	Validate func(*model.Predictor) (model.Evaluation, error)
+	//
+	// The predictor is valid only during the call, and is not safe for concurrent use. For trees it
+	// keeps four bytes per predicted output, so that the next pass adds only the new tree. This saves
+	// time if every call predicts the same batches in the same order.
+	Validate func(task.Predictor) (model.Evaluation, error)
+	// OwnCache gives Validate a predictor that keeps nothing. A caller with a memory limit sets it, and
+	// uses family.Incremental itself.
+	OwnCache bool
 	Task     task.Task
 }
 
@@ -109,13 +116,14 @@ func Train(ctx context.Context, cfg Config, params []float32, from Examples) (Re
 	if from.Validate != nil {
 		current = append([]float32(nil), params...)
 	}
+	var predictions family.Cache
 	for pass := 1; pass <= cfg.Passes; pass++ {
 		trained, err := from.train(ctx, trainer, current, cfg.Pass)
 		if err != nil {
 			return done, err
 		}
 		cfg.Pass.Seed++
-		point, err := from.measure(cfg.Network, current, pass)
+		point, err := from.measure(cfg.Network, current, pass, &predictions)
 		if err != nil {
 			return done, err
 		}
@@ -142,15 +150,21 @@ func (e Examples) train(
 	if e.Source != nil {
 		return t.TrainFrom(ctx, params, e.Source, cfg)
 	}
-	return t.Train(ctx, params, e.X, e.Y, cfg)
+	return t.TrainAgain(ctx, params, e.X, e.Y, cfg)
 }
 
 // measure evaluates params on the validation rows. It returns the zero Point if there are none.
-func (e Examples) measure(n *model.Network, params []float32, pass int) (stopping.Point, error) {
+func (e Examples) measure(
+	n *model.Network, params []float32, pass int, predictions *family.Cache,
+) (stopping.Point, error) {
 	if e.Validate == nil {
 		return stopping.Point{}, nil
 	}
-	sums, err := e.Validate(model.NewPredictor(n, params))
+	p := family.Of(n.Family()).Predictor(params)
+	if growing, ok := p.(family.Incremental); ok && !e.OwnCache {
+		p = growing.WithCache(predictions)
+	}
+	sums, err := e.Validate(p)
 	if err != nil || sums.Examples == 0 {
 		return stopping.Point{}, err
 	}

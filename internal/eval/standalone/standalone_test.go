@@ -49,7 +49,7 @@ func noisy(seed uint64) Examples {
 	e := Examples{Task: task.ForClasses(1)}
 	e.X, e.Y = draw(100)
 	x, y := draw(1000)
-	e.Validate = func(p *model.Predictor) (model.Evaluation, error) {
+	e.Validate = func(p task.Predictor) (model.Evaluation, error) {
 		return task.Evaluate(e.Task, p, 1, x, y), nil
 	}
 	return e
@@ -92,9 +92,9 @@ func TestWithoutValidationRowsTheLastPassIsKept(t *testing.T) {
 	a := network(t)
 	cfg := ForJob(a, 4, stopping.Rule{})
 	cfg.Continue = func(finished int) bool { return finished < 30 }
-	none := func(*model.Predictor) (model.Evaluation, error) { return model.Evaluation{}, nil }
+	none := func(task.Predictor) (model.Evaluation, error) { return model.Evaluation{}, nil }
 	var trained [][]float32
-	for _, validate := range []func(*model.Predictor) (model.Evaluation, error){nil, none} {
+	for _, validate := range []func(task.Predictor) (model.Evaluation, error){nil, none} {
 		rows, params := noisy(2), a.Network.Initial(1)
 		rows.Validate = validate
 		done, err := Train(t.Context(), cfg, params, rows)

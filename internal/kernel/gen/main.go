@@ -36,6 +36,7 @@ func main() {
 		g.transpose()
 		g.network()
 		g.exact()
+		g.boosting()
 		g.pools()
 		g.move()
 		g.depthwise()

@@ -13,14 +13,19 @@ func (b binBlock) column(input int) []uint16 { return b.bins[input*b.rows:][:b.r
 func (b *binBlock) fill(e *Ensemble, x []float32) int {
 	width := len(e.Inputs)
 	b.rows, b.bins = len(x)/width, resize(b.bins, len(x))
-	for _, input := range e.binnedInputs {
-		column, top := b.column(input), uint32(e.Inputs[input].Bins)
-		for i := range column {
-			v := x[i*width+input]
-			bin := int32(v)
-			column[i] = uint16(bin)
-			if uint32(bin) > top || float32(bin) != v {
-				return i*width + input
+	// Transpose a few rows at a time, so that they stay in the CPU cache for all inputs.
+	const tileRows = 128
+	for from := 0; from < b.rows; from += tileRows {
+		for _, input := range e.binnedInputs {
+			column := b.column(input)[from:min(from+tileRows, b.rows)]
+			top := uint32(e.Inputs[input].Bins)
+			for i := range column {
+				at := (from+i)*width + input
+				bin := int32(x[at])
+				column[i] = uint16(bin)
+				if uint32(bin) > top || float32(bin) != x[at] {
+					return at
+				}
 			}
 		}
 	}

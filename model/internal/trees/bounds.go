@@ -11,9 +11,9 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 		return family.Span{At: at, Len: n, Stride: stride, High: e.Len() / 2,
 			Min: max(rows*lowerLimit, -limit), Max: min(rows*perRow, limit)}
 	}
-	g, head := int64(e.units.maxPerRow.g), int64(max(row.g, maxSplitGradients*fixedPointOne))
+	g, head := int64(e.units.maxPerRow.G), int64(max(row.G, maxSplitGradients*fixedPointOne))
 	return []family.Span{span(0, at, 1, -head, head), span(at, cells, 2, -g, g),
-		span(at+1, cells, 2, 0, int64(e.units.maxPerRow.h))}
+		span(at+1, cells, 2, 0, int64(e.units.maxPerRow.H))}
 }
 
 // Examples returns the number of rows that contributed to an update vector, or 0 if the vector
@@ -36,7 +36,7 @@ func (e *Ensemble) minChildWeight() float64 {
 	row := e.Objective.maxHessianSum()
 	if u := e.units; u.dithered {
 		one := float64(int(1)<<u.h) / e.Objective.hessianUnit()
-		row = min(row+one, float64(e.splitGradients*int(u.maxPerRow.h))*one)
+		row = min(row+one, float64(e.splitGradients*int(u.maxPerRow.H))*one)
 	}
 	return max(minChildHessian, float64(e.LeafRows)*row)
 }

@@ -31,11 +31,12 @@ func histogramUnitsOf(e *Ensemble) histogramUnits {
 	row := e.Objective.maxMagnitude()
 	if !e.coarse || e.hasFewDistinctRows() {
 		return histogramUnits{g: histogramShift, h: histogramShift,
-			maxPerRow: gradPair{row.g>>histogramShift +
-				1, (row.h + 1<<histogramShift - 1) >> histogramShift}}
+			maxPerRow: gradPair{G: row.G>>histogramShift +
+				1, H: (row.H + 1<<histogramShift - 1) >> histogramShift},
+		}
 	}
 	g, h := e.Objective.droppedBits()
-	return histogramUnits{g, h, true, gradPair{row.g >> g, row.h >> h}}
+	return histogramUnits{g, h, true, gradPair{G: row.G >> g, H: row.H >> h}}
 }
 
 // hashRows computes a pseudorandom hash of each row in a block from the row's content and the salt.
@@ -61,8 +62,8 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	gMask, hMask := int32(1)<<u.g-1, int32(1)<<u.h-1
 	g, h := int32(hash)&gMask, int32(hash>>32)&hMask
 	for k, d := range row {
-		g, h = g&gMask+d.g, h&hMask+d.h
-		row[k] = gradPair{min(max(g>>u.g, -u.maxPerRow.g), u.maxPerRow.g) << u.g, min(h>>u.h, u.maxPerRow.h) << u.h}
+		g, h = g&gMask+d.G, h&hMask+d.H
+		row[k] = gradPair{G: min(max(g>>u.g, -u.maxPerRow.G), u.maxPerRow.G) << u.g, H: min(h>>u.h, u.maxPerRow.H) << u.h}
 	}
 }
 

@@ -36,17 +36,17 @@ func TestDitherHasNoBias(t *testing.T) {
 		b.column(0)[i], b.column(4)[i], b.column(5)[i] = uint16(i%50), uint16(i/50%50), uint16(i/2500)
 	}
 	w.hashRows(e, b, make([]float32, rows), 1)
-	want := []gradPair{{200, 199}, {-50_000, 11_000}, {49_800, 11_100}}
+	want := []gradPair{{G: 200, H: 199}, {G: -50_000, H: 11_000}, {G: 49_800, H: 11_100}}
 	var sums [3]gradSums
 	for _, hash := range w.hashes {
 		row := slices.Clone(want)
 		e.units.dither(row, hash)
 		for k, d := range row {
-			sums[k] = sums[k].plus(gradSums{float64(d.g) / rows, float64(d.h) / rows})
+			sums[k] = sums[k].plus(gradSums{float64(d.G) / rows, float64(d.H) / rows})
 		}
 	}
 	for k, d := range want { // the standard error of each mean is at most 6.5
-		if math.Abs(sums[k].g-float64(d.g)) > 20 || math.Abs(sums[k].h-float64(d.h)) > 20 {
+		if math.Abs(sums[k].g-float64(d.G)) > 20 || math.Abs(sums[k].h-float64(d.H)) > 20 {
 			t.Errorf("%v becomes %v on average", d, sums[k])
 		}
 	}
@@ -73,7 +73,7 @@ func TestMergedCellsFitAndKeepTheirThresholds(t *testing.T) {
 					t.Fatalf("%+v: a histogram ends at cell %d of %d", s, end, e.allCells)
 				}
 				for bin := 1; s.Inputs[h.input].Ordered && bin <= s.Inputs[h.input].Bins; bin++ {
-					cell := h.merge.cell(p.grouping[h.input].cell(bin))
+					cell := int(h.merge.binGroups().Cell(p.grouping[h.input].binGroups().Cell(uint16(bin))))
 					if bin > p.threshold(h, cell) || cell > 1 && bin <= p.threshold(h, cell-1) {
 						t.Fatalf("%+v: bin %d is not between the thresholds of its cell %d", h, bin, cell)
 					}

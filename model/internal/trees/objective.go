@@ -1,6 +1,10 @@
 package trees
 
-import "math"
+import (
+	"math"
+
+	"choir.example/internal/kernel"
+)
 
 // Objective is the loss function that the trees minimise. Its results are bit-identical on every
 // processor.
@@ -33,10 +37,10 @@ type Objective interface {
 }
 
 // gradPair is the gradient and the Hessian of one output of one row.
-type gradPair struct{ g, h int32 }
+type gradPair = kernel.GradPair
 
 const (
-	fixedPointOne = 1 << 16
+	fixedPointOne = kernel.GradientOne
 	maxGradient   = 64 // limit on a regression gradient, in standard deviations of the label
 	// maxLogit bounds a Newton step in classification, which would be far too large where the
 	// Hessian is small.
@@ -50,7 +54,7 @@ func (Logistic) Outputs() int           { return 1 }
 func (Logistic) accepts(y float32) bool { return y >= 0 && y <= 1 }
 func (Logistic) hessianUnit() float64   { return fixedPointOne }
 
-func (Logistic) maxMagnitude() gradPair { return gradPair{fixedPointOne, fixedPointOne/4 + 1} }
+func (Logistic) maxMagnitude() gradPair { return gradPair{G: fixedPointOne, H: fixedPointOne/4 + 1} }
 func (Logistic) maxHessianSum() float64 { return .25 + maxHessianRounding }
 
 // droppedBits returns how many low bits of a gradient and a Hessian are rounded away in
@@ -64,20 +68,14 @@ func (Logistic) droppedBits() (g, h uint) { return 12, 11 }
 const maxHessianRounding = 1. / (fixedPointOne >> histogramShift)
 
 func (Logistic) gradients(outputs, y []float32, d []gradPair) {
-	for i, z := range outputs {
-		d[i] = logisticGradPair(1/(1+exp(-float64(z))), float64(y[i]))
-	}
-}
-
-func logisticGradPair(p, y float64) gradPair {
-	return gradPair{int32((p - y) * fixedPointOne), int32(p*(1-p)*fixedPointOne) + 1}
+	kernel.LogisticGradients(d, outputs, y)
 }
 
 // smoothedCount recovers the number of rows in a class from gradient sums computed at the predicted
 // probability p. It adds 0.5 for smoothing.
 func smoothedCount(s gradSums, p float64) float64 {
-	d := logisticGradPair(p, 0)
-	return max(float64(s.h/float64(d.h)*float64(d.g))-s.g, 0) + .5
+	d := kernel.CrossEntropyGradient(p, 0)
+	return max(float64(s.h/float64(d.H)*float64(d.G))-s.g, 0) + .5
 }
 
 func (Logistic) base(all []gradSums, leaf []float64) {
@@ -97,7 +95,7 @@ func (Softmax) droppedBits() (g, h uint) { return Logistic{}.droppedBits() }
 // maxMagnitude returns upper bounds on the absolute gradient and Hessian of a row. Both bounds are
 // the fixed-point representation of 1, plus one unit per class to allow for rounding errors.
 func (s Softmax) maxMagnitude() gradPair {
-	return gradPair{fixedPointOne + int32(s), fixedPointOne + int32(s)}
+	return gradPair{G: fixedPointOne + int32(s), H: fixedPointOne + int32(s)}
 }
 func (s Softmax) maxHessianSum() float64 {
 	return 1 - 1/float64(s) + float64(float64(s)*maxHessianRounding)
@@ -120,13 +118,13 @@ func (s Softmax) gradients(outputs, y []float32, d []gradPair) {
 			}
 		}
 		for k, z := range row {
-			weights[k] = exp(float64(z - top))
+			weights[k] = kernel.PortableExp(float64(z - top))
 			sum += weights[k]
 		}
 		for k := range row {
-			d[i*int(s)+k] = logisticGradPair(weights[k]/sum, 0)
+			d[i*int(s)+k] = kernel.CrossEntropyGradient(weights[k]/sum, 0)
 		}
-		d[i*int(s)+int(class)].g -= fixedPointOne
+		d[i*int(s)+int(class)].G -= fixedPointOne
 	}
 }
 
@@ -160,7 +158,7 @@ func (Squared) Outputs() int           { return 1 }
 func (Squared) accepts(y float32) bool { return y-y == 0 }
 func (Squared) hessianUnit() float64   { return countUnit }
 
-func (Squared) maxMagnitude() gradPair { return gradPair{maxGradient * fixedPointOne, countUnit} }
+func (Squared) maxMagnitude() gradPair { return gradPair{G: maxGradient * fixedPointOne, H: countUnit} }
 func (Squared) maxHessianSum() float64 { return 1 }
 
 // droppedBits returns how many low bits of a gradient and a Hessian are rounded away in
@@ -176,7 +174,7 @@ func (Squared) gradients(outputs, y []float32, d []gradPair) {
 }
 
 func squaredGradPair(off float64) gradPair {
-	return gradPair{int32(clamp(off, maxGradient) * fixedPointOne), countUnit}
+	return gradPair{G: int32(clamp(off, maxGradient) * fixedPointOne), H: countUnit}
 }
 
 func (Squared) base(all []gradSums, leaf []float64) { leaf[0] = -all[0].g / max(all[0].h, 1) }

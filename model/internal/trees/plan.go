@@ -3,6 +3,8 @@ package trees
 import (
 	"math/rand/v2"
 	"slices"
+
+	"choir.example/internal/kernel"
 )
 
 const (
@@ -127,7 +129,7 @@ type stepPlan struct {
 // one histogram for each tree node and each gradient used to choose splits (see maxSplitGradients).
 // The histograms are ordered by gradient, and then by tree node.
 type histogramLayout struct {
-	input                 int
+	input, level          int
 	cells, offset         int      // histogram size and position before merging cells
 	merge                 grouping // how adjacent cells are merged before they are sent
 	sentCells, sentOffset int      // histogram size and position in the update vector
@@ -138,17 +140,9 @@ type histogramLayout struct {
 // moves the boundaries between the groups, and `last` is the index of the highest cell.
 type grouping struct{ stride, shift, last, tails int }
 
-func (g grouping) cell(bin int) int {
-	first := max(g.tails, 1) + 1
-	switch {
-	case bin < first:
-		return bin
-	case g.tails > 0 && bin > MaxBins-g.tails:
-		return g.last - (MaxBins - bin)
-	case g.stride == 1: // avoid the division
-		return min(bin+g.shift, g.last-g.tails)
-	}
-	return min(first+(bin-first+g.shift)/g.stride, g.last-g.tails)
+func (g grouping) binGroups() kernel.BinGroups {
+	return kernel.BinGroups{First: uint16(max(g.tails, 1) + 1), Stride: uint16(g.stride),
+		Shift: uint16(g.shift), Tails: uint16(g.tails), Last: uint16(g.last)}
 }
 
 // threshold returns the highest bin that maps to a cell.
@@ -198,7 +192,8 @@ func (m *paramView) plan() stepPlan {
 			other := i + below(len(order)-i)
 			order[i], order[other] = order[other], order[i]
 			if cells := m.cells(order[i]); cells <= room {
-				p.levels[level] = append(p.levels[level], histogramLayout{input: order[i], cells: cells})
+				p.levels[level] = append(p.levels[level],
+					histogramLayout{input: order[i], level: level, cells: cells})
 				room -= cells
 			}
 		}

@@ -17,18 +17,6 @@ func clamp(x, bound float64) float64 {
 	return -bound
 }
 
-// exp returns e^x, accurate to five digits. x is clamped to ±30.
-func exp(x float64) float64 {
-	x = clamp(x, 30)
-	n := int(float64(x*math.Log2E)+64.5) - 64
-	r := x - float64(float64(n)*math.Ln2)
-	r2 := float64(r * r)
-	high := float64(r*(1./120)) + 1./24
-	middle := float64(r*(1./6)) + .5
-	series := float64(r2*(float64(r2*high)+middle)) + (r + 1)
-	return float64(series * math.Float64frombits(uint64(n+1023)<<52))
-}
-
 // log returns the natural logarithm of a positive number, computed with the series for 2·atanh.
 func log(x float64) float64 {
 	fraction, exponent := math.Frexp(x)

@@ -1,35 +1,49 @@
 package trees
 
-// router moves rows one level down a decision tree without branch instructions. For each tree node
-// in the level and each histogram bin, one bit says whether rows go left or right. The array sizes
-// let the compiler omit bounds checks.
+// router moves rows one level down a decision tree without branch instructions.
 type router struct {
+	nodes int
 	input [256]uint16
-	// The `right` array records which histogram bins go to the right child of each tree node in the
-	// level. For tree node n, rows in a given bin go right if bit bin%64 of right[bin/64][n] is
-	// set.
-	right [32][256]uint64
+	// start[n] is the position in `child` of the table of tree node n. The table maps each bin of the
+	// node's input to the child that its rows go to, as an index within the next level.
+	start [256]uint32
+	child []uint8
 }
 
 // load fills the router's tables from the encoded splits of one tree level.
 func (r *router) load(m *paramView, codes []float32) {
+	r.nodes = len(codes)
+	r.child = r.child[:0]
 	for place, code := range codes {
 		s := m.decode(code)
+		start, bins := len(r.child), m.Inputs[s.input].Bins+1
 		r.input[place] = uint16(s.input)
-		for w := range m.Inputs[s.input].Bins/64 + 1 {
-			r.right[w][place] = 0
-			if s.threshold > 0 {
-				r.right[w][place] = ^uint64(0) << max(s.threshold+1-64*w, 0)
-			}
+		r.start[place] = uint32(start)
+		r.child = append(r.child, make([]uint8, bins)...)
+		table, left := r.child[start:], uint8(2*place)
+		fillBytes(table, left)
+		if s.threshold > 0 {
+			fillBytes(table[min(s.threshold+1, bins):], left+1)
 		}
 		if s.missingRight {
-			r.right[0][place] |= 1
+			table[0] = left + 1
 		}
 		for k, v := range s.set {
-			bits, w, at := uint64(wordAt(v)), k*wordBits/64, k*wordBits%64
-			r.right[w][place] |= bits << at
-			r.right[w+1][place] |= bits >> (64 - at)
+			bits := wordAt(v)
+			for bin := k * wordBits; bin < min((k+1)*wordBits, bins); bin++ {
+				table[bin] += uint8(bits & 1)
+				bits >>= 1
+			}
 		}
+	}
+}
+
+func fillBytes(s []uint8, v uint8) {
+	if len(s) > 0 {
+		s[0] = v
+	}
+	for n := 1; n < len(s); n *= 2 {
+		copy(s[n:], s[:n])
 	}
 }
 
@@ -38,8 +52,14 @@ func (r *router) load(m *paramView, codes []float32) {
 //
 //go:noinline
 func (r *router) descend(bins []uint16, places []uint8) {
+	var nodes [256]struct{ column, table uint32 }
+	for place := range r.nodes {
+		nodes[place].column = uint32(int(r.input[place]) * len(places))
+		nodes[place].table = r.start[place]
+	}
+	child := r.child
 	for i, place := range places {
-		bin := bins[int(r.input[place])*len(places)+i]
-		places[i] = 2*place + uint8(r.right[bin>>6&31][place]>>(bin&63)&1)
+		node := &nodes[place]
+		places[i] = child[node.table+uint32(bins[int(node.column)+i])]
 	}
 }

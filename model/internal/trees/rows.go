@@ -30,9 +30,9 @@ type scoreCache struct {
 	digest          uint64
 }
 
-// blockRows is the maximum number of rows in a block. It is small enough for a block's bins and
-// gradients to stay in the CPU cache while all trees of a step read them.
-const blockRows = 8192
+// blockRows is the maximum number of rows in a block. It is large enough for joint histograms to
+// pay, and small enough for the packed gradients to stay in the CPU cache while all inputs read them.
+const blockRows = 1 << 16
 
 // Prepare validates and copies the examples x and their targets y, for use with Contribute.
 func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
@@ -113,8 +113,9 @@ func (r *Rows) updateScores(m *paramView, router *router) {
 	for ; r.trees < m.numFinished(); r.trees++ {
 		places, leaves := r.nodeIndices(m, router, r.trees, m.Depth), m.leavesOf(r.trees)
 		if m.outputs == 1 {
+			outputs := r.outputs[:len(places)]
 			for i, leaf := range places {
-				r.outputs[i] += leaves[leaf]
+				outputs[i] += leaves[leaf]
 			}
 			continue
 		}

@@ -143,6 +143,9 @@ func (s *splitSearch) rightEighths(left *sideSums) int {
 // considered. It tries sending missing values to each side. If no row in the tree node has a
 // missing value, the split sends missing values to the side with the larger sum of Hessians.
 func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best split, gain float64) {
+	if s.splitGradients == 1 && !s.mayExceed(limit) {
+		return best, limit
+	}
 	var left, with sideSums
 	missing := s.addCell(&with, 0)
 	for cell := 1; cell < h.sentCells; cell++ {
@@ -162,6 +165,28 @@ func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best spli
 		}
 	}
 	return best, limit
+}
+
+// mayExceed reports whether some threshold of an ordered input may have a gain above `limit`, for a
+// model with one split gradient. Few inputs beat the best one so far, and this test rejects most of
+// the others without a division.
+func (s *splitSearch) mayExceed(limit float64) bool {
+	// The margin is far above the rounding errors in which this test differs from splitSearch.gain.
+	limit *= 1 - 1e-9
+	all, shrink, minWeight := s.all[0].h, s.shrink, s.minWeight
+	scan := func(side gradSums) bool {
+		for _, cell := range s.sums[0][1:] {
+			side = side.plus(cell)
+			rest := all - side.h
+			left, right := side.h+shrink, rest+shrink
+			if side.g*side.g*(left+right) > limit*left*right && side.h >= minWeight && rest >= minWeight {
+				return true
+			}
+		}
+		return false
+	}
+	missing := s.sums[0][0]
+	return scan(gradSums{}) || missing != gradSums{} && scan(missing)
 }
 
 // bestSubset finds the best split of a categorical input feature. It considers only splits with a

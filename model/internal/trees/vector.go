@@ -50,16 +50,14 @@ type summedVector []int64
 func (t summedVector) at(i int) float64 { return float64(t[len(t)/2+i]<<digitBits + t[i]) }
 
 // read fills `to` with the gradient and Hessian sums that start at index `from` of the vector. It
-// divides the gradients by g and the Hessians by h. Negative Hessians, which only a Byzantine node
-// can cause, are clamped to 0.
+// divides the gradients by g and the Hessians by h, which are powers of two. Negative Hessians,
+// which only a Byzantine node can cause, are clamped to 0.
 func (t summedVector) read(to []gradSums, from int, g, h float64) []gradSums {
 	low, high := t[from:][:2*len(to)], t[len(t)/2+from:][:2*len(to)]
-	clear(to)
+	perG, perH := 1/g, 1/h
 	for i := range to {
 		gradient, hessian := high[2*i]<<digitBits+low[2*i], high[2*i+1]<<digitBits+low[2*i+1]
-		if gradient|hessian != 0 { // most cells of deep tree nodes are empty
-			to[i] = gradSums{float64(gradient) / g, float64(max(hessian, 0)) / h}
-		}
+		to[i] = gradSums{float64(gradient) * perG, float64(max(hessian, 0)) * perH}
 	}
 	return to
 }

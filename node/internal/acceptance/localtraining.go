@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/standalone"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
@@ -59,13 +60,14 @@ func TrainLocal(
 		paused += time.Since(begin)
 	}
 	best := crossSelection{labelTask: labelTask}
+	validation, err := newValidationFolds(rows, m, labelTask)
+	if err != nil {
+		return nil, nil, err
+	}
 	_, err = standalone.Train(ctx, cfg, m.Params, standalone.Examples{
-		X: work.X, Y: work.Y, Source: work.Source, Task: labelTask,
-		Validate: func(p *model.Predictor) (model.Evaluation, error) {
-			evaluate := func(rows []schemas.Row, has [][]int32) model.Evaluation {
-				return task.EvaluateByBatch(labelTask, p, m.Network.Outputs(), stats, rows, has...)
-			}
-			folds, err := evaluateFolds(rows, personal.GroupsOf(job.Schema), evaluate)
+		X: work.X, Y: work.Y, Source: work.Source, Task: labelTask, OwnCache: true,
+		Validate: func(p task.Predictor) (model.Evaluation, error) {
+			folds, err := validation.evaluate(p)
 			best.observe(folds)
 			return sumFolds(folds), err
 		}})
@@ -79,26 +81,57 @@ func TrainLocal(
 	return m, nil, nil
 }
 
-// evaluateFolds splits the validation rows into two halves (folds) by group, and returns the
-// model's evaluation on each half.
-func evaluateFolds(
-	from *examples.Reader, groups personal.Groups,
-	evaluate func([]schemas.Row, [][]int32) model.Evaluation,
-) (sums [2]model.Evaluation, err error) {
-	err = from.Validation(func(all []schemas.Row, allHas [][]int32) {
-		var rows [2][]schemas.Row
-		var has [2][][]int32
-		for i, row := range all {
-			fold := groups.Fold(row)
-			rows[fold] = append(rows[fold], row)
-			if allHas != nil {
-				has[fold] = append(has[fold], allHas[i])
-			}
-		}
-		for fold := range sums {
-			sums[fold].Add(evaluate(rows[fold], has[fold]))
+// validationFolds splits a node's validation rows into two halves (folds) by group.
+type validationFolds struct {
+	rows      *examples.Reader
+	stats     *schemas.Statistics
+	labelTask task.Task
+	outputs   int
+	foldOf    []uint8 // the fold of each row, in the reader's order
+}
+
+func newValidationFolds(
+	rows *examples.Reader, m *model.Model, labelTask task.Task,
+) (*validationFolds, error) {
+	v := &validationFolds{rows: rows, stats: m.Statistics, labelTask: labelTask,
+		outputs: m.Network.Outputs()}
+	groups := personal.GroupsOf(m.Schema)
+	err := rows.Validation(func(batch []schemas.Row, _ [][]int32) {
+		for _, row := range batch {
+			v.foldOf = append(v.foldOf, uint8(groups.Fold(row)))
 		}
 	})
+	return v, err
+}
+
+// evaluate returns a model's evaluation on each fold.
+func (v *validationFolds) evaluate(p task.Predictor) (sums [2]model.Evaluation, err error) {
+	width := v.stats.Schema().Features()
+	chunkRows := family.ChunkRows(max(width, v.outputs))
+	foldOf := v.foldOf
+	var folds [2]struct {
+		x, y []float32
+		has  [][]int32
+	}
+	err = v.rows.ValidationExamples(v.stats, p, v.outputs,
+		func(p task.Predictor, x, y []float32, has [][]int32) {
+			for from := 0; from < len(y); from += chunkRows {
+				for i := from; i < min(from+chunkRows, len(y)); i++ {
+					f := &folds[foldOf[i]]
+					f.x = append(f.x, x[i*width:][:width]...)
+					f.y = append(f.y, y[i])
+					if len(has) > 0 {
+						f.has = append(f.has, has[i])
+					}
+				}
+				for fold := range folds {
+					f := &folds[fold]
+					sums[fold].Add(task.Evaluate(v.labelTask, p, v.outputs, f.x, f.y, f.has...))
+					f.x, f.y, f.has = f.x[:0], f.y[:0], f.has[:0]
+				}
+			}
+			foldOf = foldOf[len(y):]
+		})
 	return sums, err
 }
 

@@ -386,11 +386,26 @@ func (r *Reader) scanBytes() int64 {
 func (r *Reader) Evaluate(
 	stats *schemas.Statistics, judge task.Task, p task.Predictor, outputs int,
 ) (sum model.Evaluation, err error) {
+	err = r.ValidationExamples(stats, p, outputs,
+		func(p task.Predictor, x, y []float32, has [][]int32) {
+			sum.Add(task.Evaluate(judge, p, outputs, x, y, has...))
+		})
+	return sum, err
+}
+
+// ValidationExamples passes the examples of the rows that Validation reads to the callback, in the
+// same order and one batch at a time. It caches them if they fit in the memory limit. The callback
+// also receives a predictor with the same outputs as p, which continues from those of the previous
+// call if it can.
+func (r *Reader) ValidationExamples(
+	stats *schemas.Statistics, p task.Predictor, outputs int,
+	do func(p task.Predictor, x, y []float32, has [][]int32),
+) error {
 	k := r.cacheFor(stats)
 	if k.sets[store.Validation] == nil {
 		s, err := r.used(store.Validation)
 		if err != nil {
-			return sum, err
+			return err
 		}
 		n, room := int64(s.n), r.maxBytes/4
 		bytes := n*(4*int64(stats.Schema().Features())+28) + min(4*n*int64(outputs), 16*mib)
@@ -405,22 +420,25 @@ func (r *Reader) Evaluate(
 		case bytes <= room:
 			r.reserve(bytes, r.scanBytes())
 			set, err = s.matrix(stats, true)
-		// Pack only if the outputs can be cached too, which saves more as the trees grow.
-		case packs && n*(packedEach+4*int64(outputs)) <= room:
+		// Pack only if the outputs can be cached too, which saves more as the trees grow. Packing
+		// would lose the order of gathered rows.
+		case packs && !r.gathers && n*(packedEach+4*int64(outputs)) <= room:
 			bytes = n * packedEach
 			r.reserve(bytes, r.scanBytes())
 			set, err = s.pack(stats)
 		default:
 			p = r.incremental(p, 4*n*int64(outputs), room)
 			r.reserve(0, r.scanBytes())
-			err := s.each(true, func(rows []schemas.Row, has [][]int32) error {
-				sum.Add(task.EvaluateByBatch(judge, p, outputs, stats, rows, has...))
+			batch := family.ChunkRows(max(stats.Schema().Features(), outputs))
+			return s.each(true, func(rows []schemas.Row, has [][]int32) error {
+				schemas.EachBatch(stats, rows, batch, func(first int, x, y []float32) {
+					do(p, x, y, has[min(first, len(has)):])
+				})
 				return nil
 			})
-			return sum, err
 		}
 		if err != nil {
-			return sum, err
+			return err
 		}
 		set.spareBytes, k.sets[store.Validation] = room-bytes, set
 	}
@@ -428,15 +446,15 @@ func (r *Reader) Evaluate(
 	if v.packed != nil {
 		width := len(v.packed.columns)
 		p = r.incremental(p, 4*int64(v.packed.Len())*int64(outputs), v.spareBytes)
-		err := family.EachChunk(v.packed, width, family.ChunkRows(max(width, outputs)),
+		return family.EachChunk(v.packed, width, family.ChunkRows(max(width, outputs)),
 			func(x, y []float32) error {
-				sum.Add(task.Evaluate(judge, p, outputs, x, y))
+				do(p, x, y, nil)
 				return nil
 			})
-		return sum, err
 	}
 	p = r.incremental(p, 4*int64(len(v.y))*int64(outputs), v.spareBytes)
-	return task.Evaluate(judge, p, outputs, v.x, v.y, v.ownedItems...), nil
+	do(p, v.x, v.y, v.ownedItems)
+	return nil
 }
 
 // incremental lets a predictor continue from the previous round's validation outputs, if it can do

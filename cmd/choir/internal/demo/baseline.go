@@ -47,7 +47,7 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	from.X, from.Y = statistics.Matrix(rows.Train)
 	x, y := statistics.Matrix(rows.Validation)
 	has := schemas.NewHoldings(schema, slices.Concat(rows.Train, rows.Validation)).Before(rows.Validation)
-	from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
+	from.Validate = func(p task.Predictor) (model.Evaluation, error) {
 		return task.Evaluate(from.Task, p, a.Network.Outputs(), x, y, has...), nil
 	}
 	cfg := standalone.ForJob(a, spec.Rounds, jobspec.StopRule(spec))

@@ -37,7 +37,7 @@ func trainTrees(ctx context.Context, c Config) (*Result, error) {
 		if from.Task, err = e.task(); err != nil {
 			return nil, err
 		}
-		from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
+		from.Validate = func(p task.Predictor) (model.Evaluation, error) {
 			v := &d.Validation
 			return task.Evaluate(from.Task, p, network.Outputs(), v.X, v.Y), nil
 		}

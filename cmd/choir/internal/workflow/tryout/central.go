@@ -78,7 +78,7 @@ func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralMo
 		return m, err
 	}
 	from := standalone.Examples{X: d.Train.X, Y: d.Train.Y, Task: m.task,
-		Validate: func(p *model.Predictor) (model.Evaluation, error) {
+		Validate: func(p task.Predictor) (model.Evaluation, error) {
 			return task.EvaluateByBatch(m.task, p, a.Network.Outputs(), d.Statistics,
 				d.ValidationRows, d.ValidationHas...), nil
 		}}
