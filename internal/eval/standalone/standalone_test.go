@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
 	"choir.example/fedavg"
 	"choir.example/internal/eval/stopping"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -65,7 +67,7 @@ func TestKeepsTheBestPassAndStopsEarly(t *testing.T) {
 	if passes := len(done.Curve); passes <= done.BestPass || passes >= defaultPasses {
 		t.Errorf("kept pass %d of %d", done.BestPass, passes)
 	}
-	kept, err := rows.measure(a.Network, params, done.BestPass)
+	kept, err := rows.measure(a.Network, params, done.BestPass, nil)
 	if err != nil || !slices.Equal(kept.Values, done.Best.Values) {
 		t.Errorf("the parameters give %v, the kept pass gave %v: %v", kept, done.Best, err)
 	}
@@ -144,5 +146,38 @@ func TestLocalStepsDoNotShortenAPass(t *testing.T) {
 	a.Local.Steps = 1
 	if pass := ForJob(a, 3, stopping.Rule{}).Pass; pass.Steps != 0 || pass.Epochs < 1 {
 		t.Errorf("a pass has %d steps and %d epochs, want whole epochs", pass.Steps, pass.Epochs)
+	}
+}
+
+func TestTreesAreValidatedIncrementallyWithTheSameResult(t *testing.T) {
+	const bins = 9
+	trees, err := model.Spec{Input: []int{inputs}, Loss: "logistic", Layers: []model.LayerSpec{{
+		Name: "trees", Kind: model.TreesName, Units: 1, Trees: 30, Depth: 3, Bins: 8, Rate: .2,
+		Rows: slices.Repeat([]int{bins}, inputs)}}}.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := noisy(1)
+	for i, v := range rows.X {
+		rows.X[i] = float32(min(max(int(2*v)+5, 1), bins))
+	}
+	cfg := Default(trees)
+	cfg.Passes = 40 // the last passes refit leaves, which makes cached scores stale
+	var results []Result
+	for _, rows.OwnCache = range []bool{false, true} {
+		rows.Validate = func(p task.Predictor) (model.Evaluation, error) {
+			if _, plain := p.(family.Incremental); plain != rows.OwnCache {
+				t.Fatalf("OwnCache is %v, but the predictor is a %T", rows.OwnCache, p)
+			}
+			return task.Evaluate(rows.Task, p, 1, rows.X, rows.Y), nil
+		}
+		done, err := Train(t.Context(), cfg, trees.Initial(1), rows)
+		if err != nil {
+			t.Fatal(err)
+		}
+		results = append(results, done)
+	}
+	if len(results[0].Curve) <= 30 || !reflect.DeepEqual(results[0], results[1]) {
+		t.Errorf("with cached scores: %+v\nwithout: %+v", results[0], results[1])
 	}
 }

@@ -410,7 +410,7 @@ func TestVectorsAreBoundedForWideTables(t *testing.T) {
 	}
 }
 
-func TestExpAndLog(t *testing.T) {
+func TestLog(t *testing.T) {
 	for x := -29.9; x < 30; x += .37 {
 		if math.Abs(log(math.Exp(x))-x) > 1e-12 {
 			t.Errorf("log(exp(%v)) is %v", x, log(math.Exp(x)))

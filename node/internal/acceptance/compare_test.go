@@ -187,10 +187,11 @@ func TestAlone(t *testing.T) {
 		t.Errorf("two rules for stopping give %d digests", len(digests))
 	}
 	steps := 0
-	_, got, err := TrainLocal(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
+	local, got, err := TrainLocal(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
 	if err != nil || got == nil || *got < .99 {
 		t.Errorf("AUC %v, %v", got, err)
 	}
+	checkFolds(t, local, same)
 	if passes := steps / 50; steps%50 != 0 || passes <= 10 || passes > 100 {
 		t.Errorf("%d steps", steps)
 	}
