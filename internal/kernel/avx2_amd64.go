@@ -1074,6 +1074,11 @@ func addMultiplesAVX2(dst []uint16, x []uint16, y []uint8, factor uint16)
 //go:noescape
 func addInt64AVX2(dst []int64, x []int64)
 
+// branchAVX2 replaces each place that equals node with 2·node, plus 1 if the row's bin is in the set right.
+//
+//go:noescape
+func branchAVX2(places []uint8, bins []uint16, right *[32]uint64, node uint8)
+
 // maxPoolAVX2 implements MaxPool; step and width are in bytes.
 //
 //go:noescape

@@ -11720,6 +11720,59 @@ loop596:
 	VZEROUPPER
 	RET
 
+// func branchAVX2(places []uint8, bins []uint16, right *[32]uint64, node uint8)
+// Requires: AVX, AVX2
+TEXT ·branchAVX2(SB), NOSPLIT, $0-57
+	MOVQ           right+48(FP), AX
+	VBROADCASTI128 (AX), Y0
+	VBROADCASTI128 16(AX), Y1
+	VPBROADCASTB   node+56(FP), Y2
+	VBROADCASTSD   long8040201008040201AVX2<>+0(SB), Y3
+	VBROADCASTSS   word80808080AVX2<>+0(SB), Y4
+	VBROADCASTSS   word0f0f0f0fAVX2<>+0(SB), Y5
+	VBROADCASTSS   word01010101AVX2<>+0(SB), Y6
+	MOVQ           places_base+0(FP), AX
+	MOVQ           bins_base+24(FP), CX
+	MOVQ           places_len+8(FP), DX
+	XORQ           BX, BX
+
+loop597:
+	VMOVUPS   (CX)(BX*2), Y7
+	VPACKUSWB 32(CX)(BX*2), Y7, Y7
+	VPERMQ    $0xd8, Y7, Y7
+	VPSRLW    $0x03, Y7, Y8
+	VPAND     Y5, Y8, Y8
+	VPAND     Y4, Y7, Y10
+	VPOR      Y10, Y8, Y8
+	VPSHUFB   Y8, Y0, Y9
+	VPXOR     Y4, Y8, Y8
+	VPSHUFB   Y8, Y1, Y10
+	VPOR      Y10, Y9, Y9
+	VPAND     Y5, Y7, Y7
+	VPSHUFB   Y7, Y3, Y7
+	VPAND     Y7, Y9, Y9
+	VPMINUB   Y6, Y9, Y9
+	VPADDB    Y2, Y9, Y9
+	VMOVUPS   (AX)(BX*1), Y7
+	VPCMPEQB  Y2, Y7, Y8
+	VPAND     Y8, Y9, Y9
+	VPADDB    Y9, Y7, Y7
+	VMOVUPS   Y7, (AX)(BX*1)
+	ADDQ      $+32, BX
+	CMPQ      BX, DX
+	JLT       loop597
+	VZEROUPPER
+	RET
+
+DATA long8040201008040201AVX2<>+0(SB)/8, $0x8040201008040201
+GLOBL long8040201008040201AVX2<>(SB), RODATA|NOPTR, $8
+
+DATA word0f0f0f0fAVX2<>+0(SB)/4, $0x0f0f0f0f
+GLOBL word0f0f0f0fAVX2<>(SB), RODATA|NOPTR, $4
+
+DATA word01010101AVX2<>+0(SB)/4, $0x01010101
+GLOBL word01010101AVX2<>(SB), RODATA|NOPTR, $4
+
 // func maxPoolAVX2(dst *float32, src *float32, columns int, channels int, kernel int, step int, width int)
 // Requires: AVX, CMOV
 TEXT ·maxPoolAVX2(SB), NOSPLIT, $0-56
@@ -11729,48 +11782,48 @@ TEXT ·maxPoolAVX2(SB), NOSPLIT, $0-56
 	SHLQ $0x02, DX
 	MOVQ channels+24(FP), BX
 
-whole597:
+whole598:
 	CMPQ BX, $+8
-	JLT  fewer598
+	JLT  fewer599
 	MOVQ CX, SI
 	MOVQ columns+16(FP), DI
 
-columns599:
+columns600:
 	VMOVUPS (SI), Y0
 	MOVQ    SI, R8
 	MOVQ    kernel+32(FP), R9
 
-kernel600:
+kernel601:
 	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-kernel601:
+kernel602:
 	VMOVUPS   (R10), Y1
 	VMAXPS    Y1, Y0, Y1
 	VCMPPS    $0x03, Y0, Y0, Y2
 	VBLENDVPS Y2, Y0, Y1, Y0
 	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       kernel601
+	JNZ       kernel602
 	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       kernel600
+	JNZ       kernel601
 	VMOVUPS   Y0, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), SI
 	DECQ      DI
-	JNZ       columns599
+	JNZ       columns600
 	MOVQ      columns+16(FP), SI
 	IMULQ     DX, SI
 	SUBQ      $+32, SI
 	SUBQ      SI, AX
 	ADDQ      $+32, CX
 	SUBQ      $+8, BX
-	JMP       whole597
+	JMP       whole598
 
-fewer598:
+fewer599:
 	TESTQ   BX, BX
-	JEQ     done602
+	JEQ     done603
 	XORQ    DI, DI
 	MOVQ    $+8, SI
 	SUBQ    BX, SI
@@ -11780,38 +11833,38 @@ fewer598:
 	MOVQ    CX, BX
 	MOVQ    columns+16(FP), SI
 
-columns603:
+columns604:
 	VMASKMOVPS (BX), Y1, Y0
 	MOVQ       BX, DI
 	MOVQ       kernel+32(FP), R8
 
-kernel604:
+kernel605:
 	MOVQ DI, R9
 	MOVQ kernel+32(FP), R10
 
-kernel605:
+kernel606:
 	VMASKMOVPS (R9), Y1, Y2
 	VMAXPS     Y2, Y0, Y2
 	VCMPPS     $0x03, Y0, Y0, Y3
 	VBLENDVPS  Y3, Y0, Y2, Y0
 	ADDQ       DX, R9
 	DECQ       R10
-	JNZ        kernel605
+	JNZ        kernel606
 	ADDQ       width+48(FP), DI
 	DECQ       R8
-	JNZ        kernel604
+	JNZ        kernel605
 	VMASKMOVPS Y0, Y1, (AX)
 	ADDQ       DX, AX
 	ADDQ       step+40(FP), BX
 	DECQ       SI
-	JNZ        columns603
+	JNZ        columns604
 	MOVQ       columns+16(FP), BX
 	IMULQ      DX, BX
 	SUBQ       $+32, BX
 	SUBQ       BX, AX
 	ADDQ       $+32, CX
 
-done602:
+done603:
 	VZEROUPPER
 	RET
 
@@ -11828,45 +11881,45 @@ TEXT ·routePoolAVX2(SB), NOSPLIT, $0-80
 	SHLQ   $0x02, SI
 	MOVQ   channels+48(FP), DI
 
-whole606:
+whole607:
 	CMPQ DI, $+8
-	JLT  fewer607
+	JLT  fewer608
 	MOVQ DX, R8
 	MOVQ columns+40(FP), R9
 
-columns608:
+columns609:
 	VMOVUPS (CX), Y1
 	VMOVUPS (BX), Y2
 	MOVQ    R8, R10
 	MOVQ    kernel+56(FP), R11
 
-kernel609:
+kernel610:
 	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-kernel610:
+kernel611:
 	VMOVUPS   (R12), Y3
 	VCMPPS    $0x00, Y2, Y3, Y3
 	VBLENDVPS Y3, Y1, Y0, Y3
 	VPXOR     Y3, Y1, Y1
 	CMPQ      add+32(FP), $+0
-	JEQ       only611
+	JEQ       only612
 	VMOVUPS   (R12)(AX*1), Y4
 	VADDPS    Y4, Y3, Y3
 
-only611:
+only612:
 	VMOVUPS Y3, (R12)(AX*1)
 	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     kernel610
+	JNZ     kernel611
 	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     kernel609
+	JNZ     kernel610
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), R8
 	DECQ    R9
-	JNZ     columns608
+	JNZ     columns609
 	MOVQ    columns+40(FP), R8
 	IMULQ   SI, R8
 	SUBQ    $+32, R8
@@ -11874,11 +11927,11 @@ only611:
 	SUBQ    R8, BX
 	ADDQ    $+32, DX
 	SUBQ    $+8, DI
-	JMP     whole606
+	JMP     whole607
 
-fewer607:
+fewer608:
 	TESTQ   DI, DI
-	JEQ     done612
+	JEQ     done613
 	XORQ    R9, R9
 	MOVQ    $+8, R8
 	SUBQ    DI, R8
@@ -11888,39 +11941,39 @@ fewer607:
 	MOVQ    DX, DI
 	MOVQ    columns+40(FP), R8
 
-columns613:
+columns614:
 	VMASKMOVPS (CX), Y3, Y1
 	VMASKMOVPS (BX), Y3, Y2
 	MOVQ       DI, R9
 	MOVQ       kernel+56(FP), R10
 
-kernel614:
+kernel615:
 	MOVQ R9, R11
 	MOVQ kernel+56(FP), R12
 
-kernel615:
+kernel616:
 	VMASKMOVPS (R11), Y3, Y4
 	VCMPPS     $0x00, Y2, Y4, Y4
 	VBLENDVPS  Y4, Y1, Y0, Y4
 	VPXOR      Y4, Y1, Y1
 	CMPQ       add+32(FP), $+0
-	JEQ        only616
+	JEQ        only617
 	VMASKMOVPS (R11)(AX*1), Y3, Y5
 	VADDPS     Y5, Y4, Y4
 
-only616:
+only617:
 	VMASKMOVPS Y4, Y3, (R11)(AX*1)
 	ADDQ       SI, R11
 	DECQ       R12
-	JNZ        kernel615
+	JNZ        kernel616
 	ADDQ       width+72(FP), R9
 	DECQ       R10
-	JNZ        kernel614
+	JNZ        kernel615
 	ADDQ       SI, CX
 	ADDQ       SI, BX
 	ADDQ       step+64(FP), DI
 	DECQ       R8
-	JNZ        columns613
+	JNZ        columns614
 	MOVQ       columns+40(FP), AX
 	IMULQ      SI, AX
 	SUBQ       $+32, AX
@@ -11928,7 +11981,7 @@ only616:
 	SUBQ       AX, BX
 	ADDQ       $+32, DX
 
-done612:
+done613:
 	VZEROUPPER
 	RET
 
@@ -11939,19 +11992,19 @@ TEXT ·moveAVX2(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-whole617:
+whole618:
 	CMPQ DX, $+64
-	JLT  fewer618
+	JLT  fewer619
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows619:
+rows620:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols620:
+cols621:
 	VMOVUPS (R9), Y0
 	VMOVUPS 32(R9), Y1
 	VMOVUPS 64(R9), Y2
@@ -11961,7 +12014,7 @@ cols620:
 	VMOVUPS 192(R9), Y6
 	VMOVUPS 224(R9), Y7
 	CMPQ    add+72(FP), $+0
-	JEQ     only621
+	JEQ     only622
 	VMOVUPS (R8), Y8
 	VADDPS  Y8, Y0, Y0
 	VMOVUPS 32(R8), Y8
@@ -11979,7 +12032,7 @@ cols620:
 	VMOVUPS 224(R8), Y8
 	VADDPS  Y8, Y7, Y7
 
-only621:
+only622:
 	VMOVUPS Y0, (R8)
 	VMOVUPS Y1, 32(R8)
 	VMOVUPS Y2, 64(R8)
@@ -11991,93 +12044,93 @@ only621:
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols620
+	JNZ     cols621
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows619
+	JNZ     rows620
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JMP     whole617
+	JMP     whole618
 
-fewer618:
-whole622:
+fewer619:
+whole623:
 	CMPQ DX, $+16
-	JLT  fewer623
+	JLT  fewer624
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows624:
+rows625:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols625:
+cols626:
 	VMOVUPS (R9), Y0
 	VMOVUPS 32(R9), Y1
 	CMPQ    add+72(FP), $+0
-	JEQ     only626
+	JEQ     only627
 	VMOVUPS (R8), Y2
 	VADDPS  Y2, Y0, Y0
 	VMOVUPS 32(R8), Y2
 	VADDPS  Y2, Y1, Y1
 
-only626:
+only627:
 	VMOVUPS Y0, (R8)
 	VMOVUPS Y1, 32(R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols625
+	JNZ     cols626
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows624
+	JNZ     rows625
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 	SUBQ    $+16, DX
-	JMP     whole622
+	JMP     whole623
 
-fewer623:
-whole627:
+fewer624:
+whole628:
 	CMPQ DX, $+8
-	JLT  fewer628
+	JLT  fewer629
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows629:
+rows630:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols630:
+cols631:
 	VMOVUPS (R9), Y0
 	CMPQ    add+72(FP), $+0
-	JEQ     only631
+	JEQ     only632
 	VMOVUPS (R8), Y1
 	VADDPS  Y1, Y0, Y0
 
-only631:
+only632:
 	VMOVUPS Y0, (R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols630
+	JNZ     cols631
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows629
+	JNZ     rows630
 	ADDQ    $+32, AX
 	ADDQ    $+32, CX
 	SUBQ    $+8, DX
-	JMP     whole627
+	JMP     whole628
 
-fewer628:
+fewer629:
 	TESTQ   DX, DX
-	JEQ     done632
+	JEQ     done633
 	XORQ    SI, SI
 	MOVQ    $+8, BX
 	SUBQ    DX, BX
@@ -12088,32 +12141,32 @@ fewer628:
 	MOVQ    CX, BX
 	MOVQ    rows+48(FP), SI
 
-rows633:
+rows634:
 	MOVQ DX, DI
 	MOVQ BX, R8
 	MOVQ cols+56(FP), R9
 
-cols634:
+cols635:
 	VMASKMOVPS (R8), Y0, Y1
 	CMPQ       add+72(FP), $+0
-	JEQ        only635
+	JEQ        only636
 	VMASKMOVPS (DI), Y0, Y2
 	VADDPS     Y2, Y1, Y1
 
-only635:
+only636:
 	VMASKMOVPS Y1, Y0, (DI)
 	ADDQ       dstColumn+16(FP), DI
 	ADDQ       srcColumn+40(FP), R8
 	DECQ       R9
-	JNZ        cols634
+	JNZ        cols635
 	ADDQ       dstRow+8(FP), DX
 	ADDQ       srcRow+32(FP), BX
 	DECQ       SI
-	JNZ        rows633
+	JNZ        rows634
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 
-done632:
+done633:
 	VZEROUPPER
 	RET
 
@@ -12126,13 +12179,13 @@ TEXT ·depthwiseAVX2(SB), NOSPLIT, $0-96
 	SHLQ         $0x02, AX
 	MOVQ         windows+32(FP), CX
 
-windows636:
+windows637:
 	XORQ DX, DX
 	MOVQ channels+40(FP), BX
 
-whole637:
+whole638:
 	CMPQ    BX, $+64
-	JLT     fewer638
+	JLT     fewer639
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -12149,12 +12202,12 @@ whole637:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows639:
+rows640:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns640:
+columns641:
 	VMOVUPS     (R9), Y10
 	VMOVUPS     (R10), Y11
 	VFMADD231PS Y10, Y11, Y2
@@ -12182,11 +12235,11 @@ columns640:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns640
+	JNZ         columns641
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows639
+	JNZ         rows640
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -12215,12 +12268,12 @@ columns640:
 	VMOVUPS     Y9, 224(SI)
 	ADDQ        $+256, DX
 	SUBQ        $+64, BX
-	JMP         whole637
+	JMP         whole638
 
-fewer638:
-whole641:
+fewer639:
+whole642:
 	CMPQ    BX, $+32
-	JLT     fewer642
+	JLT     fewer643
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -12233,12 +12286,12 @@ whole641:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows643:
+rows644:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns644:
+columns645:
 	VMOVUPS     (R9), Y6
 	VMOVUPS     (R10), Y7
 	VFMADD231PS Y6, Y7, Y2
@@ -12254,11 +12307,11 @@ columns644:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns644
+	JNZ         columns645
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows643
+	JNZ         rows644
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -12275,12 +12328,12 @@ columns644:
 	VMOVUPS     Y5, 96(SI)
 	ADDQ        $+128, DX
 	SUBQ        $+32, BX
-	JMP         whole641
+	JMP         whole642
 
-fewer642:
-whole645:
+fewer643:
+whole646:
 	CMPQ    BX, $+16
-	JLT     fewer646
+	JLT     fewer647
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -12291,12 +12344,12 @@ whole645:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows647:
+rows648:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns648:
+columns649:
 	VMOVUPS     (R9), Y4
 	VMOVUPS     (R10), Y5
 	VFMADD231PS Y4, Y5, Y2
@@ -12306,11 +12359,11 @@ columns648:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns648
+	JNZ         columns649
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows647
+	JNZ         rows648
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -12321,12 +12374,12 @@ columns648:
 	VMOVUPS     Y3, 32(SI)
 	ADDQ        $+64, DX
 	SUBQ        $+16, BX
-	JMP         whole645
+	JMP         whole646
 
-fewer646:
-whole649:
+fewer647:
+whole650:
 	CMPQ    BX, $+8
-	JLT     fewer650
+	JLT     fewer651
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -12336,23 +12389,23 @@ whole649:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows651:
+rows652:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns652:
+columns653:
 	VMOVUPS     (R9), Y3
 	VMOVUPS     (R10), Y4
 	VFMADD231PS Y3, Y4, Y2
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns652
+	JNZ         columns653
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows651
+	JNZ         rows652
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -12360,11 +12413,11 @@ columns652:
 	VMOVUPS     Y2, (SI)
 	ADDQ        $+32, DX
 	SUBQ        $+8, BX
-	JMP         whole649
+	JMP         whole650
 
-fewer650:
+fewer651:
 	TESTQ      BX, BX
-	JEQ        done653
+	JEQ        done654
 	XORQ       DI, DI
 	MOVQ       $+8, SI
 	SUBQ       BX, SI
@@ -12380,23 +12433,23 @@ fewer650:
 	ADDQ       DX, SI
 	MOVQ       rows+48(FP), DI
 
-rows654:
+rows655:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ columns+56(FP), R10
 
-columns655:
+columns656:
 	VMASKMOVPS  (R8), Y2, Y4
 	VMASKMOVPS  (R9), Y2, Y5
 	VFMADD231PS Y4, Y5, Y3
 	ADDQ        AX, R8
 	ADDQ        weightColumn+80(FP), R9
 	DECQ        R10
-	JNZ         columns655
+	JNZ         columns656
 	ADDQ        width+72(FP), BX
 	ADDQ        AX, SI
 	DECQ        DI
-	JNZ         rows654
+	JNZ         rows655
 	MOVQ        dst+0(FP), BX
 	ADDQ        DX, BX
 	VMAXPS      Y3, Y0, Y3
@@ -12404,12 +12457,12 @@ columns655:
 	VMASKMOVPS  Y3, Y2, (BX)
 	ADDQ        $+32, DX
 
-done653:
+done654:
 	ADDQ AX, dst+0(FP)
 	MOVQ step+64(FP), DX
 	ADDQ DX, src+8(FP)
 	DECQ CX
-	JNZ  windows636
+	JNZ  windows637
 	VZEROUPPER
 	RET
 
@@ -12422,9 +12475,9 @@ TEXT ·relu6AVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest657
+	JLT          rest658
 
-loop656:
+loop657:
 	VMOVUPS (CX), Y2
 	VMAXPS  Y2, Y0, Y2
 	VMINPS  Y2, Y1, Y2
@@ -12444,13 +12497,13 @@ loop656:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop656
+	JGE     loop657
 
-rest657:
+rest658:
 	ADDQ $+32, DX
-	JLE  done659
+	JLE  done660
 
-tail658:
+tail659:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -12464,9 +12517,9 @@ tail658:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail658
+	JGT        tail659
 
-done659:
+done660:
 	VZEROUPPER
 	RET
 
@@ -12484,9 +12537,9 @@ TEXT ·hardSigmoidAVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest661
+	JLT          rest662
 
-loop660:
+loop661:
 	VMOVUPS (CX), Y4
 	VMULPS  Y3, Y4, Y4
 	VADDPS  Y2, Y4, Y4
@@ -12514,13 +12567,13 @@ loop660:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop660
+	JGE     loop661
 
-rest661:
+rest662:
 	ADDQ $+32, DX
-	JLE  done663
+	JLE  done664
 
-tail662:
+tail663:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -12536,9 +12589,9 @@ tail662:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail662
+	JGT        tail663
 
-done663:
+done664:
 	VZEROUPPER
 	RET
 
@@ -12559,9 +12612,9 @@ TEXT ·hardSwishAVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest665
+	JLT          rest666
 
-loop664:
+loop665:
 	VMOVUPS (CX), Y4
 	VMULPS  Y3, Y4, Y5
 	VADDPS  Y2, Y5, Y5
@@ -12593,13 +12646,13 @@ loop664:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop664
+	JGE     loop665
 
-rest665:
+rest666:
 	ADDQ $+32, DX
-	JLE  done667
+	JLE  done668
 
-tail666:
+tail667:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -12616,9 +12669,9 @@ tail666:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail666
+	JGT        tail667
 
-done667:
+done668:
 	VZEROUPPER
 	RET
 
@@ -12633,12 +12686,12 @@ TEXT ·winograd6AVX2(SB), NOSPLIT, $0-64
 	LEAQ (DI)(DI*4), R9
 	MOVQ groups+48(FP), R10
 
-groups668:
+groups669:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), SI
 	MOVQ n+56(FP), R11
 
-along669:
+along670:
 	VMOVUPS     (SI), Y0
 	VMOVUPS     (SI)(DI*1), Y1
 	VMOVUPS     (SI)(DI*2), Y2
@@ -12676,13 +12729,13 @@ along669:
 	ADDQ        $+32, AX
 	ADDQ        $+32, SI
 	SUBQ        $+8, R11
-	JGT         along669
+	JGT         along670
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R10
-	JNZ         groups668
+	JNZ         groups669
 	VZEROUPPER
 	RET
 
@@ -12746,12 +12799,12 @@ TEXT ·winograd4AVX2(SB), NOSPLIT, $0-64
 	LEAQ (SI)(SI*4), R8
 	MOVQ groups+48(FP), R9
 
-groups670:
+groups671:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), BX
 	MOVQ n+56(FP), R10
 
-along671:
+along672:
 	VMOVUPS     (BX), Y0
 	VMOVUPS     (BX)(SI*1), Y1
 	VMOVUPS     (BX)(SI*2), Y2
@@ -12783,13 +12836,13 @@ along671:
 	ADDQ        $+32, AX
 	ADDQ        $+32, BX
 	SUBQ        $+8, R10
-	JGT         along671
+	JGT         along672
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R9
-	JNZ         groups670
+	JNZ         groups671
 	VZEROUPPER
 	RET
 
@@ -12822,12 +12875,12 @@ TEXT ·winograd2AVX2(SB), NOSPLIT, $0-64
 	LEAQ (BX)(BX*4), DI
 	MOVQ groups+48(FP), R8
 
-groups672:
+groups673:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), DX
 	MOVQ n+56(FP), R9
 
-along673:
+along674:
 	VMOVUPS     (DX), Y0
 	VMOVUPS     (DX)(BX*1), Y1
 	VMOVUPS     (DX)(BX*2), Y2
@@ -12849,13 +12902,13 @@ along673:
 	ADDQ        $+32, AX
 	ADDQ        $+32, DX
 	SUBQ        $+8, R9
-	JGT         along673
+	JGT         along674
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R8
-	JNZ         groups672
+	JNZ         groups673
 	VZEROUPPER
 	RET
 
@@ -12877,7 +12930,7 @@ TEXT ·peakAVX2(SB), NOSPLIT, $0-8
 	VXORPS Y11, Y11, Y11
 	VXORPS Y12, Y12, Y12
 
-loop674:
+loop675:
 	VFMADD231PS Y12, Y12, Y0
 	VFMADD231PS Y12, Y12, Y1
 	VFMADD231PS Y12, Y12, Y2
@@ -12891,7 +12944,7 @@ loop674:
 	VFMADD231PS Y12, Y12, Y10
 	VFMADD231PS Y12, Y12, Y11
 	DECQ        AX
-	JNZ         loop674
+	JNZ         loop675
 	VZEROUPPER
 	RET
 
@@ -12903,13 +12956,13 @@ TEXT ·strip12xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row675:
+row676:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done677
+	JEQ     done678
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -12923,7 +12976,7 @@ row675:
 	VMOVUPS 320(SI), Y10
 	VMOVUPS 352(SI), Y11
 
-term676:
+term677:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -12941,7 +12994,7 @@ term676:
 	VFMADD231PS  320(R8), Y12, Y10
 	VFMADD231PS  352(R8), Y12, Y11
 	DECL         DI
-	JNZ          term676
+	JNZ          term677
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -12955,9 +13008,9 @@ term676:
 	VMOVUPS      Y10, 320(SI)
 	VMOVUPS      Y11, 352(SI)
 
-done677:
+done678:
 	DECQ BX
-	JNZ  row675
+	JNZ  row676
 	VZEROUPPER
 	RET
 
@@ -12969,13 +13022,13 @@ TEXT ·strip8xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row678:
+row679:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done680
+	JEQ     done681
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -12985,7 +13038,7 @@ row678:
 	VMOVUPS 192(SI), Y6
 	VMOVUPS 224(SI), Y7
 
-term679:
+term680:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -12999,7 +13052,7 @@ term679:
 	VFMADD231PS  192(R8), Y8, Y6
 	VFMADD231PS  224(R8), Y8, Y7
 	DECL         DI
-	JNZ          term679
+	JNZ          term680
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -13009,9 +13062,9 @@ term679:
 	VMOVUPS      Y6, 192(SI)
 	VMOVUPS      Y7, 224(SI)
 
-done680:
+done681:
 	DECQ BX
-	JNZ  row678
+	JNZ  row679
 	VZEROUPPER
 	RET
 
@@ -13023,19 +13076,19 @@ TEXT ·strip4xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row681:
+row682:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done683
+	JEQ     done684
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
 	VMOVUPS 96(SI), Y3
 
-term682:
+term683:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -13045,15 +13098,15 @@ term682:
 	VFMADD231PS  64(R8), Y4, Y2
 	VFMADD231PS  96(R8), Y4, Y3
 	DECL         DI
-	JNZ          term682
+	JNZ          term683
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
 	VMOVUPS      Y3, 96(SI)
 
-done683:
+done684:
 	DECQ BX
-	JNZ  row681
+	JNZ  row682
 	VZEROUPPER
 	RET
 
@@ -13065,17 +13118,17 @@ TEXT ·strip2xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row684:
+row685:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done686
+	JEQ     done687
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 
-term685:
+term686:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -13083,13 +13136,13 @@ term685:
 	VFMADD231PS  (R8), Y2, Y0
 	VFMADD231PS  32(R8), Y2, Y1
 	DECL         DI
-	JNZ          term685
+	JNZ          term686
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 
-done686:
+done687:
 	DECQ BX
-	JNZ  row684
+	JNZ  row685
 	VZEROUPPER
 	RET
 
@@ -13101,28 +13154,28 @@ TEXT ·strip1xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row687:
+row688:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done689
+	JEQ     done690
 	VMOVUPS (SI), Y0
 
-term688:
+term689:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Y1
 	VFMADD231PS  (R8), Y1, Y0
 	DECL         DI
-	JNZ          term688
+	JNZ          term689
 	VMOVUPS      Y0, (SI)
 
-done689:
+done690:
 	DECQ BX
-	JNZ  row687
+	JNZ  row688
 	VZEROUPPER
 	RET
 
@@ -13135,7 +13188,7 @@ TEXT ·tileNT1x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), DX
 	MOVQ bStride+40(FP), DX
 
-next690:
+next691:
 	MOVQ   a+16(FP), BX
 	LEAQ   (DX)(DX*2), DI
 	MOVQ   k+48(FP), R8
@@ -13145,7 +13198,7 @@ next690:
 	VXORPS Y2, Y2, Y2
 	VXORPS Y3, Y3, Y3
 
-loop691:
+loop692:
 	VMOVUPS      (BX), Y4
 	VMOVUPS      (SI), Y5
 	VFMADD231PS  Y4, Y5, Y0
@@ -13158,7 +13211,7 @@ loop691:
 	ADDQ         $+32, BX
 	ADDQ         $+32, SI
 	SUBQ         $+8, R8
-	JGT          loop691
+	JGT          loop692
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -13169,7 +13222,7 @@ loop691:
 	ADDQ         $+16, AX
 	LEAQ         (CX)(DX*4), CX
 	DECQ         count+56(FP)
-	JNZ          next690
+	JNZ          next691
 	VZEROUPPER
 	RET
 
@@ -13182,7 +13235,7 @@ TEXT ·tileNT2x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), BX
 	MOVQ bStride+40(FP), SI
 
-next692:
+next693:
 	MOVQ   a+16(FP), DI
 	LEAQ   (SI)(SI*2), R9
 	MOVQ   k+48(FP), R10
@@ -13196,7 +13249,7 @@ next692:
 	VXORPS Y6, Y6, Y6
 	VXORPS Y7, Y7, Y7
 
-loop693:
+loop694:
 	VMOVUPS      (DI), Y8
 	VMOVUPS      (DI)(BX*1), Y9
 	VMOVUPS      (R8), Y10
@@ -13214,7 +13267,7 @@ loop693:
 	ADDQ         $+32, DI
 	ADDQ         $+32, R8
 	SUBQ         $+8, R10
-	JGT          loop693
+	JGT          loop694
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -13232,7 +13285,7 @@ loop693:
 	ADDQ         $+16, AX
 	LEAQ         (DX)(SI*4), DX
 	DECQ         count+56(FP)
-	JNZ          next692
+	JNZ          next693
 	VZEROUPPER
 	RET
 
@@ -13245,7 +13298,7 @@ TEXT ·tileNT3x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), BX
 	MOVQ bStride+40(FP), SI
 
-next694:
+next695:
 	MOVQ   a+16(FP), DI
 	LEAQ   (SI)(SI*2), R9
 	MOVQ   k+48(FP), R10
@@ -13263,7 +13316,7 @@ next694:
 	VXORPS Y10, Y10, Y10
 	VXORPS Y11, Y11, Y11
 
-loop695:
+loop696:
 	VMOVUPS      (DI), Y12
 	VMOVUPS      (DI)(BX*1), Y13
 	VMOVUPS      (DI)(BX*2), Y14
@@ -13286,7 +13339,7 @@ loop695:
 	ADDQ         $+32, DI
 	ADDQ         $+32, R8
 	SUBQ         $+8, R10
-	JGT          loop695
+	JGT          loop696
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -13311,7 +13364,7 @@ loop695:
 	ADDQ         $+16, AX
 	LEAQ         (DX)(SI*4), DX
 	DECQ         count+56(FP)
-	JNZ          next694
+	JNZ          next695
 	VZEROUPPER
 	RET
 
@@ -13340,9 +13393,9 @@ TEXT ·panelTile4AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest697
+	JLT        rest698
 
-loop696:
+loop697:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13405,13 +13458,13 @@ loop696:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop696
+	JGE          loop697
 
-rest697:
+rest698:
 	ADDQ $+4, DI
-	JEQ  done699
+	JEQ  done700
 
-tail698:
+tail699:
 	VMOVUPS      (BX), Y8
 	VMOVUPS      32(BX), Y9
 	VBROADCASTSS (AX), Y10
@@ -13429,16 +13482,16 @@ tail698:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail698
+	JNZ          tail699
 
-done699:
+done700:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y8
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd700
+	JEQ          noAdd701
 	VFMADD213PS  (AX), Y8, Y0
 	VFMADD213PS  32(AX), Y8, Y1
 	VFMADD213PS  (AX)(CX*1), Y8, Y2
@@ -13447,11 +13500,11 @@ done699:
 	VFMADD213PS  32(AX)(CX*2), Y8, Y5
 	VFMADD213PS  (AX)(DX*1), Y8, Y6
 	VFMADD213PS  32(AX)(DX*1), Y8, Y7
-	JMP          scaled701
+	JMP          scaled702
 
-noAdd700:
+noAdd701:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled701
+	JEQ    scaled702
 	VMULPS Y8, Y0, Y0
 	VMULPS Y8, Y1, Y1
 	VMULPS Y8, Y2, Y2
@@ -13461,9 +13514,9 @@ noAdd700:
 	VMULPS Y8, Y6, Y6
 	VMULPS Y8, Y7, Y7
 
-scaled701:
+scaled702:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias702
+	JEQ     noBias703
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y8
 	VADDPS  Y8, Y0, Y0
@@ -13476,9 +13529,9 @@ scaled701:
 	VADDPS  Y8, Y5, Y5
 	VADDPS  Y8, Y7, Y7
 
-noBias702:
+noBias703:
 	TESTQ  $0x00000004, BX
-	JEQ    store703
+	JEQ    store704
 	VXORPS Y8, Y8, Y8
 	VMAXPS Y0, Y8, Y0
 	VMAXPS Y1, Y8, Y1
@@ -13489,7 +13542,7 @@ noBias702:
 	VMAXPS Y6, Y8, Y6
 	VMAXPS Y7, Y8, Y7
 
-store703:
+store704:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13529,9 +13582,9 @@ TEXT ·panelTile5AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest705
+	JLT        rest706
 
-loop704:
+loop705:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13606,13 +13659,13 @@ loop704:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop704
+	JGE          loop705
 
-rest705:
+rest706:
 	ADDQ $+4, DI
-	JEQ  done707
+	JEQ  done708
 
-tail706:
+tail707:
 	VMOVUPS      (BX), Y10
 	VMOVUPS      32(BX), Y11
 	VBROADCASTSS (AX), Y12
@@ -13633,16 +13686,16 @@ tail706:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail706
+	JNZ          tail707
 
-done707:
+done708:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y10
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd708
+	JEQ          noAdd709
 	VFMADD213PS  (AX), Y10, Y0
 	VFMADD213PS  32(AX), Y10, Y1
 	VFMADD213PS  (AX)(CX*1), Y10, Y2
@@ -13653,11 +13706,11 @@ done707:
 	VFMADD213PS  32(AX)(DX*1), Y10, Y7
 	VFMADD213PS  (AX)(CX*4), Y10, Y8
 	VFMADD213PS  32(AX)(CX*4), Y10, Y9
-	JMP          scaled709
+	JMP          scaled710
 
-noAdd708:
+noAdd709:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled709
+	JEQ    scaled710
 	VMULPS Y10, Y0, Y0
 	VMULPS Y10, Y1, Y1
 	VMULPS Y10, Y2, Y2
@@ -13669,9 +13722,9 @@ noAdd708:
 	VMULPS Y10, Y8, Y8
 	VMULPS Y10, Y9, Y9
 
-scaled709:
+scaled710:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias710
+	JEQ     noBias711
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y10
 	VADDPS  Y10, Y0, Y0
@@ -13686,9 +13739,9 @@ scaled709:
 	VADDPS  Y10, Y7, Y7
 	VADDPS  Y10, Y9, Y9
 
-noBias710:
+noBias711:
 	TESTQ  $0x00000004, BX
-	JEQ    store711
+	JEQ    store712
 	VXORPS Y10, Y10, Y10
 	VMAXPS Y0, Y10, Y0
 	VMAXPS Y1, Y10, Y1
@@ -13701,7 +13754,7 @@ noBias710:
 	VMAXPS Y8, Y10, Y8
 	VMAXPS Y9, Y10, Y9
 
-store711:
+store712:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13748,9 +13801,9 @@ TEXT ·panelTile6AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), DI
 	MOVQ       k+48(FP), R8
 	SUBQ       $+4, R8
-	JLT        rest713
+	JLT        rest714
 
-loop712:
+loop713:
 	PREFETCHT1   (DI)
 	PREFETCHT1   64(DI)
 	ADDQ         $+128, DI
@@ -13837,13 +13890,13 @@ loop712:
 	ADDQ         $+16, AX
 	ADDQ         $+256, SI
 	SUBQ         $+4, R8
-	JGE          loop712
+	JGE          loop713
 
-rest713:
+rest714:
 	ADDQ $+4, R8
-	JEQ  done715
+	JEQ  done716
 
-tail714:
+tail715:
 	VMOVUPS      (SI), Y12
 	VMOVUPS      32(SI), Y13
 	VBROADCASTSS (AX), Y14
@@ -13867,9 +13920,9 @@ tail714:
 	ADDQ         $+4, AX
 	ADDQ         $+64, SI
 	DECQ         R8
-	JNZ          tail714
+	JNZ          tail715
 
-done715:
+done716:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
@@ -13877,7 +13930,7 @@ done715:
 	MOVQ         flags+72(FP), SI
 	VBROADCASTSS alpha+56(FP), Y12
 	TESTQ        $0x00000001, SI
-	JEQ          noAdd716
+	JEQ          noAdd717
 	VFMADD213PS  (AX), Y12, Y0
 	VFMADD213PS  32(AX), Y12, Y1
 	VFMADD213PS  (AX)(CX*1), Y12, Y2
@@ -13890,11 +13943,11 @@ done715:
 	VFMADD213PS  32(AX)(CX*4), Y12, Y9
 	VFMADD213PS  (AX)(BX*1), Y12, Y10
 	VFMADD213PS  32(AX)(BX*1), Y12, Y11
-	JMP          scaled717
+	JMP          scaled718
 
-noAdd716:
+noAdd717:
 	TESTQ  $0x00000002, SI
-	JEQ    scaled717
+	JEQ    scaled718
 	VMULPS Y12, Y0, Y0
 	VMULPS Y12, Y1, Y1
 	VMULPS Y12, Y2, Y2
@@ -13908,9 +13961,9 @@ noAdd716:
 	VMULPS Y12, Y10, Y10
 	VMULPS Y12, Y11, Y11
 
-scaled717:
+scaled718:
 	TESTQ   $0x00000008, SI
-	JEQ     noBias718
+	JEQ     noBias719
 	MOVQ    bias+64(FP), DI
 	VMOVUPS (DI), Y12
 	VADDPS  Y12, Y0, Y0
@@ -13927,9 +13980,9 @@ scaled717:
 	VADDPS  Y12, Y9, Y9
 	VADDPS  Y12, Y11, Y11
 
-noBias718:
+noBias719:
 	TESTQ  $0x00000004, SI
-	JEQ    store719
+	JEQ    store720
 	VXORPS Y12, Y12, Y12
 	VMAXPS Y0, Y12, Y0
 	VMAXPS Y1, Y12, Y1
@@ -13944,7 +13997,7 @@ noBias718:
 	VMAXPS Y10, Y12, Y10
 	VMAXPS Y11, Y12, Y11
 
-store719:
+store720:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13974,9 +14027,9 @@ TEXT ·lstmGradAVX2(SB), NOSPLIT, $0-192
 	MOVQ         dc_base+168(FP), R9
 	MOVQ         in_len+8(FP), R10
 	SUBQ         $+8, R10
-	JLT          rest721
+	JLT          rest722
 
-loop720:
+loop721:
 	VMOVUPS      (CX), Y1
 	VMOVUPS      (SI), Y2
 	VMOVUPS      (R8), Y3
@@ -14021,13 +14074,13 @@ loop720:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGE          loop720
+	JGE          loop721
 
-rest721:
+rest722:
 	ADDQ $+8, R10
-	JLE  done723
+	JLE  done724
 
-tail722:
+tail723:
 	XORQ         R12, R12
 	MOVQ         $+8, R11
 	SUBQ         R10, R11
@@ -14078,9 +14131,9 @@ tail722:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGT          tail722
+	JGT          tail723
 
-done723:
+done724:
 	VZEROUPPER
 	RET
 
@@ -14095,12 +14148,12 @@ TEXT ·quantiseRowAVX2(SB), NOSPLIT, $0-52
 	VBROADCASTSS word7fffffffAVX2<>+0(SB), Y1
 	XORQ         BX, BX
 
-loop724:
+loop725:
 	VPAND        (CX)(BX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop724
+	JLT          loop725
 	VPAND        (CX)(DX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	VEXTRACTF128 $0x01, Y0, X1
@@ -14116,7 +14169,7 @@ loop724:
 	VBROADCASTSS X1, Y1
 	XORQ         BX, BX
 
-loop725:
+loop726:
 	VMULPS       (CX)(BX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X3
@@ -14125,7 +14178,7 @@ loop725:
 	VMOVQ        X2, (AX)(BX*1)
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop725
+	JLT          loop726
 	VMULPS       (CX)(DX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X1
@@ -14147,14 +14200,14 @@ TEXT ·rowInt8AVX2(SB), NOSPLIT, $0-72
 	ADDQ         DX, BX
 	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
 
-whole726:
+whole727:
 	CMPQ   CX, $+16
-	JLT    fewer727
+	JLT    fewer728
 	MOVQ   DX, DI
 	VXORPS Y1, Y1, Y1
 	VXORPS Y2, Y2, Y2
 
-loop728:
+loop729:
 	VMOVUPS      64(SI), Y3
 	VMOVUPS      96(SI), Y4
 	VPBROADCASTD (DI), Y5
@@ -14170,24 +14223,24 @@ loop728:
 	ADDQ         $0x40, SI
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop728
+	JNE          loop729
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	VMOVUPS      Y2, (AX)
 	ADDQ         $+32, AX
 	LEAQ         64(SI), SI
 	SUBQ         $+16, CX
-	JMP          whole726
+	JMP          whole727
 
-fewer727:
-whole729:
+fewer728:
+whole730:
 	CMPQ   CX, $+8
-	JLT    fewer730
+	JLT    fewer731
 	MOVQ   DX, DI
 	MOVQ   SI, R8
 	VXORPS Y1, Y1, Y1
 
-loop731:
+loop732:
 	VMOVUPS      64(R8), Y2
 	VPBROADCASTD (DI), Y3
 	VPABSB       Y3, Y4
@@ -14198,16 +14251,16 @@ loop731:
 	ADDQ         $0x40, R8
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop731
+	JNE          loop732
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 	SUBQ         $+8, CX
-	JMP          whole729
+	JMP          whole730
 
-fewer730:
+fewer731:
 	TESTQ   CX, CX
-	JEQ     done732
+	JEQ     done733
 	XORQ    R8, R8
 	MOVQ    $+8, DI
 	SUBQ    CX, DI
@@ -14218,7 +14271,7 @@ fewer730:
 	MOVQ    SI, DX
 	VXORPS  Y2, Y2, Y2
 
-loop733:
+loop734:
 	VMOVUPS      64(DX), Y3
 	VPBROADCASTD (CX), Y4
 	VPABSB       Y4, Y5
@@ -14229,11 +14282,11 @@ loop733:
 	ADDQ         $0x40, DX
 	ADDQ         $0x04, CX
 	CMPQ         CX, BX
-	JNE          loop733
+	JNE          loop734
 	VMASKMOVPS   Y2, Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 
-done732:
+done733:
 	VZEROUPPER
 	RET

@@ -584,6 +584,11 @@ func addMultiplesAVX512(dst []uint16, x []uint16, y []uint8, factor uint16)
 //go:noescape
 func addInt64AVX512(dst []int64, x []int64)
 
+// branchAVX512 replaces each place that equals node with 2·node, plus 1 if the row's bin is in the set right.
+//
+//go:noescape
+func branchAVX512(places []uint8, bins []uint16, right *[32]uint64, node uint8)
+
 // maxPoolAVX512 implements MaxPool; step and width are in bytes.
 //
 //go:noescape

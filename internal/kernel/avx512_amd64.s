@@ -14883,6 +14883,62 @@ loop750:
 	VZEROUPPER
 	RET
 
+// func branchAVX512(places []uint8, bins []uint16, right *[32]uint64, node uint8)
+// Requires: AVX, AVX512BW, AVX512F
+TEXT ·branchAVX512(SB), NOSPLIT, $0-57
+	MOVQ            right+48(FP), AX
+	VBROADCASTI32X4 (AX), Z0
+	VBROADCASTI32X4 16(AX), Z1
+	VPBROADCASTB    node+56(FP), Z2
+	VBROADCASTSD    long8040201008040201AVX512<>+0(SB), Z3
+	VBROADCASTSS    word80808080AVX512<>+0(SB), Z4
+	VBROADCASTSS    word0f0f0f0fAVX512<>+0(SB), Z5
+	VBROADCASTSS    word01010101AVX512<>+0(SB), Z6
+	VPMOVZXBQ       evenThenOddAVX512<>+0(SB), Z7
+	MOVQ            places_base+0(FP), AX
+	MOVQ            bins_base+24(FP), CX
+	MOVQ            places_len+8(FP), DX
+	XORQ            BX, BX
+
+loop751:
+	VMOVUPS   (CX)(BX*2), Z8
+	VPACKUSWB 64(CX)(BX*2), Z8, Z8
+	VPERMQ    Z8, Z7, Z8
+	VPSRLW    $0x03, Z8, Z9
+	VPANDD    Z5, Z9, Z9
+	VPANDD    Z4, Z8, Z11
+	VPORD     Z11, Z9, Z9
+	VPSHUFB   Z9, Z0, Z10
+	VPXORD    Z4, Z9, Z9
+	VPSHUFB   Z9, Z1, Z11
+	VPORD     Z11, Z10, Z10
+	VPANDD    Z5, Z8, Z8
+	VPSHUFB   Z8, Z3, Z8
+	VPANDD    Z8, Z10, Z10
+	VPMINUB   Z6, Z10, Z10
+	VPADDB    Z2, Z10, Z10
+	VMOVUPS   (AX)(BX*1), Z8
+	VPCMPEQB  Z2, Z8, K1
+	VPADDB    Z10, Z8, K1, Z8
+	VMOVUPS   Z8, (AX)(BX*1)
+	ADDQ      $+64, BX
+	CMPQ      BX, DX
+	JLT       loop751
+	VZEROUPPER
+	RET
+
+DATA long8040201008040201AVX512<>+0(SB)/8, $0x8040201008040201
+GLOBL long8040201008040201AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA word0f0f0f0fAVX512<>+0(SB)/4, $0x0f0f0f0f
+GLOBL word0f0f0f0fAVX512<>(SB), RODATA|NOPTR, $4
+
+DATA word01010101AVX512<>+0(SB)/4, $0x01010101
+GLOBL word01010101AVX512<>(SB), RODATA|NOPTR, $4
+
+DATA evenThenOddAVX512<>+0(SB)/8, $0x0705030106040200
+GLOBL evenThenOddAVX512<>(SB), RODATA|NOPTR, $8
+
 // func maxPoolAVX512(dst *float32, src *float32, columns int, channels int, kernel int, step int, width int)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
@@ -14892,48 +14948,48 @@ TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
 	SHLQ $0x02, DX
 	MOVQ channels+24(FP), BX
 
-whole751:
+whole752:
 	CMPQ BX, $+16
-	JLT  fewer752
+	JLT  fewer753
 	MOVQ CX, SI
 	MOVQ columns+16(FP), DI
 
-columns753:
+columns754:
 	VMOVUPS (SI), Z0
 	MOVQ    SI, R8
 	MOVQ    kernel+32(FP), R9
 
-kernel754:
+kernel755:
 	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-kernel755:
+kernel756:
 	VMOVUPS   (R10), Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K1
 	VBLENDMPS Z0, Z1, K1, Z0
 	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       kernel755
+	JNZ       kernel756
 	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       kernel754
+	JNZ       kernel755
 	VMOVUPS   Z0, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), SI
 	DECQ      DI
-	JNZ       columns753
+	JNZ       columns754
 	MOVQ      columns+16(FP), SI
 	IMULQ     DX, SI
 	SUBQ      $+64, SI
 	SUBQ      SI, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, BX
-	JMP       whole751
+	JMP       whole752
 
-fewer752:
+fewer753:
 	TESTQ   BX, BX
-	JEQ     done756
+	JEQ     done757
 	MOVQ    $+16, SI
 	CMPQ    BX, SI
 	CMOVQLT BX, SI
@@ -14943,38 +14999,38 @@ fewer752:
 	MOVQ    CX, BX
 	MOVQ    columns+16(FP), SI
 
-columns757:
+columns758:
 	VMOVUPS.Z (BX), K1, Z0
 	MOVQ      BX, DI
 	MOVQ      kernel+32(FP), R8
 
-kernel758:
+kernel759:
 	MOVQ DI, R9
 	MOVQ kernel+32(FP), R10
 
-kernel759:
+kernel760:
 	VMOVUPS.Z (R9), K1, Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K2
 	VBLENDMPS Z0, Z1, K2, Z0
 	ADDQ      DX, R9
 	DECQ      R10
-	JNZ       kernel759
+	JNZ       kernel760
 	ADDQ      width+48(FP), DI
 	DECQ      R8
-	JNZ       kernel758
+	JNZ       kernel759
 	VMOVUPS   Z0, K1, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), BX
 	DECQ      SI
-	JNZ       columns757
+	JNZ       columns758
 	MOVQ      columns+16(FP), BX
 	IMULQ     DX, BX
 	SUBQ      $+64, BX
 	SUBQ      BX, AX
 	ADDQ      $+64, CX
 
-done756:
+done757:
 	VZEROUPPER
 	RET
 
@@ -14991,45 +15047,45 @@ TEXT ·routePoolAVX512(SB), NOSPLIT, $0-80
 	SHLQ   $0x02, SI
 	MOVQ   channels+48(FP), DI
 
-whole760:
+whole761:
 	CMPQ DI, $+16
-	JLT  fewer761
+	JLT  fewer762
 	MOVQ DX, R8
 	MOVQ columns+40(FP), R9
 
-columns762:
+columns763:
 	VMOVUPS (CX), Z1
 	VMOVUPS (BX), Z2
 	MOVQ    R8, R10
 	MOVQ    kernel+56(FP), R11
 
-kernel763:
+kernel764:
 	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-kernel764:
+kernel765:
 	VMOVUPS   (R12), Z3
 	VCMPPS    $0x00, Z2, Z3, K1
 	VBLENDMPS Z1, Z0, K1, Z4
 	VPXORD    Z4, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only765
+	JEQ       only766
 	VMOVUPS   (R12)(AX*1), Z3
 	VADDPS    Z3, Z4, Z4
 
-only765:
+only766:
 	VMOVUPS Z4, (R12)(AX*1)
 	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     kernel764
+	JNZ     kernel765
 	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     kernel763
+	JNZ     kernel764
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), R8
 	DECQ    R9
-	JNZ     columns762
+	JNZ     columns763
 	MOVQ    columns+40(FP), R8
 	IMULQ   SI, R8
 	SUBQ    $+64, R8
@@ -15037,11 +15093,11 @@ only765:
 	SUBQ    R8, BX
 	ADDQ    $+64, DX
 	SUBQ    $+16, DI
-	JMP     whole760
+	JMP     whole761
 
-fewer761:
+fewer762:
 	TESTQ   DI, DI
-	JEQ     done766
+	JEQ     done767
 	MOVQ    $+16, R8
 	CMPQ    DI, R8
 	CMOVQLT DI, R8
@@ -15051,39 +15107,39 @@ fewer761:
 	MOVQ    DX, DI
 	MOVQ    columns+40(FP), R8
 
-columns767:
+columns768:
 	VMOVUPS.Z (CX), K1, Z1
 	VMOVUPS.Z (BX), K1, Z2
 	MOVQ      DI, R9
 	MOVQ      kernel+56(FP), R10
 
-kernel768:
+kernel769:
 	MOVQ R9, R11
 	MOVQ kernel+56(FP), R12
 
-kernel769:
+kernel770:
 	VMOVUPS.Z (R11), K1, Z3
 	VCMPPS    $0x00, Z2, Z3, K2
 	VBLENDMPS Z1, Z0, K2, Z5
 	VPXORD    Z5, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only770
+	JEQ       only771
 	VMOVUPS.Z (R11)(AX*1), K1, Z3
 	VADDPS    Z3, Z5, Z5
 
-only770:
+only771:
 	VMOVUPS Z5, K1, (R11)(AX*1)
 	ADDQ    SI, R11
 	DECQ    R12
-	JNZ     kernel769
+	JNZ     kernel770
 	ADDQ    width+72(FP), R9
 	DECQ    R10
-	JNZ     kernel768
+	JNZ     kernel769
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), DI
 	DECQ    R8
-	JNZ     columns767
+	JNZ     columns768
 	MOVQ    columns+40(FP), AX
 	IMULQ   SI, AX
 	SUBQ    $+64, AX
@@ -15091,7 +15147,7 @@ only770:
 	SUBQ    AX, BX
 	ADDQ    $+64, DX
 
-done766:
+done767:
 	VZEROUPPER
 	RET
 
@@ -15102,19 +15158,19 @@ TEXT ·moveAVX512(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-whole771:
+whole772:
 	CMPQ DX, $+128
-	JLT  fewer772
+	JLT  fewer773
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows773:
+rows774:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols774:
+cols775:
 	VMOVUPS (R9), Z0
 	VMOVUPS 64(R9), Z1
 	VMOVUPS 128(R9), Z2
@@ -15124,7 +15180,7 @@ cols774:
 	VMOVUPS 384(R9), Z6
 	VMOVUPS 448(R9), Z7
 	CMPQ    add+72(FP), $+0
-	JEQ     only775
+	JEQ     only776
 	VMOVUPS (R8), Z8
 	VADDPS  Z8, Z0, Z0
 	VMOVUPS 64(R8), Z8
@@ -15142,7 +15198,7 @@ cols774:
 	VMOVUPS 448(R8), Z8
 	VADDPS  Z8, Z7, Z7
 
-only775:
+only776:
 	VMOVUPS Z0, (R8)
 	VMOVUPS Z1, 64(R8)
 	VMOVUPS Z2, 128(R8)
@@ -15154,93 +15210,93 @@ only775:
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols774
+	JNZ     cols775
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows773
+	JNZ     rows774
 	ADDQ    $+512, AX
 	ADDQ    $+512, CX
 	SUBQ    $+128, DX
-	JMP     whole771
+	JMP     whole772
 
-fewer772:
-whole776:
+fewer773:
+whole777:
 	CMPQ DX, $+32
-	JLT  fewer777
+	JLT  fewer778
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows778:
+rows779:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols779:
+cols780:
 	VMOVUPS (R9), Z0
 	VMOVUPS 64(R9), Z1
 	CMPQ    add+72(FP), $+0
-	JEQ     only780
+	JEQ     only781
 	VMOVUPS (R8), Z2
 	VADDPS  Z2, Z0, Z0
 	VMOVUPS 64(R8), Z2
 	VADDPS  Z2, Z1, Z1
 
-only780:
+only781:
 	VMOVUPS Z0, (R8)
 	VMOVUPS Z1, 64(R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols779
+	JNZ     cols780
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows778
+	JNZ     rows779
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JMP     whole776
+	JMP     whole777
 
-fewer777:
-whole781:
+fewer778:
+whole782:
 	CMPQ DX, $+16
-	JLT  fewer782
+	JLT  fewer783
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows783:
+rows784:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols784:
+cols785:
 	VMOVUPS (R9), Z0
 	CMPQ    add+72(FP), $+0
-	JEQ     only785
+	JEQ     only786
 	VMOVUPS (R8), Z1
 	VADDPS  Z1, Z0, Z0
 
-only785:
+only786:
 	VMOVUPS Z0, (R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols784
+	JNZ     cols785
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows783
+	JNZ     rows784
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 	SUBQ    $+16, DX
-	JMP     whole781
+	JMP     whole782
 
-fewer782:
+fewer783:
 	TESTQ   DX, DX
-	JEQ     done786
+	JEQ     done787
 	MOVQ    $+16, BX
 	CMPQ    DX, BX
 	CMOVQLT DX, BX
@@ -15251,32 +15307,32 @@ fewer782:
 	MOVQ    CX, BX
 	MOVQ    rows+48(FP), SI
 
-rows787:
+rows788:
 	MOVQ DX, DI
 	MOVQ BX, R8
 	MOVQ cols+56(FP), R9
 
-cols788:
+cols789:
 	VMOVUPS.Z (R8), K1, Z0
 	CMPQ      add+72(FP), $+0
-	JEQ       only789
+	JEQ       only790
 	VMOVUPS.Z (DI), K1, Z1
 	VADDPS    Z1, Z0, Z0
 
-only789:
+only790:
 	VMOVUPS Z0, K1, (DI)
 	ADDQ    dstColumn+16(FP), DI
 	ADDQ    srcColumn+40(FP), R8
 	DECQ    R9
-	JNZ     cols788
+	JNZ     cols789
 	ADDQ    dstRow+8(FP), DX
 	ADDQ    srcRow+32(FP), BX
 	DECQ    SI
-	JNZ     rows787
+	JNZ     rows788
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 
-done786:
+done787:
 	VZEROUPPER
 	RET
 
@@ -15289,13 +15345,13 @@ TEXT ·depthwiseAVX512(SB), NOSPLIT, $0-96
 	SHLQ         $0x02, AX
 	MOVQ         windows+32(FP), CX
 
-windows790:
+windows791:
 	XORQ DX, DX
 	MOVQ channels+40(FP), BX
 
-whole791:
+whole792:
 	CMPQ    BX, $+128
-	JLT     fewer792
+	JLT     fewer793
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15312,12 +15368,12 @@ whole791:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows793:
+rows794:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns794:
+columns795:
 	VMOVUPS     (R9), Z10
 	VMOVUPS     (R10), Z11
 	VFMADD231PS Z10, Z11, Z2
@@ -15345,11 +15401,11 @@ columns794:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns794
+	JNZ         columns795
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows793
+	JNZ         rows794
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15378,12 +15434,12 @@ columns794:
 	VMOVUPS     Z9, 448(SI)
 	ADDQ        $+512, DX
 	SUBQ        $+128, BX
-	JMP         whole791
+	JMP         whole792
 
-fewer792:
-whole795:
+fewer793:
+whole796:
 	CMPQ    BX, $+64
-	JLT     fewer796
+	JLT     fewer797
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15396,12 +15452,12 @@ whole795:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows797:
+rows798:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns798:
+columns799:
 	VMOVUPS     (R9), Z6
 	VMOVUPS     (R10), Z7
 	VFMADD231PS Z6, Z7, Z2
@@ -15417,11 +15473,11 @@ columns798:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns798
+	JNZ         columns799
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows797
+	JNZ         rows798
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15438,12 +15494,12 @@ columns798:
 	VMOVUPS     Z5, 192(SI)
 	ADDQ        $+256, DX
 	SUBQ        $+64, BX
-	JMP         whole795
+	JMP         whole796
 
-fewer796:
-whole799:
+fewer797:
+whole800:
 	CMPQ    BX, $+32
-	JLT     fewer800
+	JLT     fewer801
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15454,12 +15510,12 @@ whole799:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows801:
+rows802:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns802:
+columns803:
 	VMOVUPS     (R9), Z4
 	VMOVUPS     (R10), Z5
 	VFMADD231PS Z4, Z5, Z2
@@ -15469,11 +15525,11 @@ columns802:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns802
+	JNZ         columns803
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows801
+	JNZ         rows802
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15484,12 +15540,12 @@ columns802:
 	VMOVUPS     Z3, 64(SI)
 	ADDQ        $+128, DX
 	SUBQ        $+32, BX
-	JMP         whole799
+	JMP         whole800
 
-fewer800:
-whole803:
+fewer801:
+whole804:
 	CMPQ    BX, $+16
-	JLT     fewer804
+	JLT     fewer805
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15499,23 +15555,23 @@ whole803:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows805:
+rows806:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns806:
+columns807:
 	VMOVUPS     (R9), Z3
 	VMOVUPS     (R10), Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns806
+	JNZ         columns807
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows805
+	JNZ         rows806
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15523,11 +15579,11 @@ columns806:
 	VMOVUPS     Z2, (SI)
 	ADDQ        $+64, DX
 	SUBQ        $+16, BX
-	JMP         whole803
+	JMP         whole804
 
-fewer804:
+fewer805:
 	TESTQ     BX, BX
-	JEQ       done807
+	JEQ       done808
 	MOVQ      $+16, SI
 	CMPQ      BX, SI
 	CMOVQLT   BX, SI
@@ -15543,23 +15599,23 @@ fewer804:
 	ADDQ      DX, SI
 	MOVQ      rows+48(FP), DI
 
-rows808:
+rows809:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ columns+56(FP), R10
 
-columns809:
+columns810:
 	VMOVUPS.Z   (R8), K1, Z3
 	VMOVUPS.Z   (R9), K1, Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R8
 	ADDQ        weightColumn+80(FP), R9
 	DECQ        R10
-	JNZ         columns809
+	JNZ         columns810
 	ADDQ        width+72(FP), BX
 	ADDQ        AX, SI
 	DECQ        DI
-	JNZ         rows808
+	JNZ         rows809
 	MOVQ        dst+0(FP), BX
 	ADDQ        DX, BX
 	VMAXPS      Z2, Z0, Z2
@@ -15567,12 +15623,12 @@ columns809:
 	VMOVUPS     Z2, K1, (BX)
 	ADDQ        $+64, DX
 
-done807:
+done808:
 	ADDQ AX, dst+0(FP)
 	MOVQ step+64(FP), DX
 	ADDQ DX, src+8(FP)
 	DECQ CX
-	JNZ  windows790
+	JNZ  windows791
 	VZEROUPPER
 	RET
 
@@ -15585,9 +15641,9 @@ TEXT ·relu6AVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest811
+	JLT          rest812
 
-loop810:
+loop811:
 	VMOVUPS (CX), Z2
 	VMAXPS  Z2, Z0, Z2
 	VMINPS  Z2, Z1, Z2
@@ -15607,13 +15663,13 @@ loop810:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop810
+	JGE     loop811
 
-rest811:
+rest812:
 	ADDQ $+64, DX
-	JLE  done813
+	JLE  done814
 
-tail812:
+tail813:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15627,9 +15683,9 @@ tail812:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail812
+	JGT       tail813
 
-done813:
+done814:
 	VZEROUPPER
 	RET
 
@@ -15647,9 +15703,9 @@ TEXT ·hardSigmoidAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest815
+	JLT          rest816
 
-loop814:
+loop815:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z4
 	VADDPS  Z2, Z4, Z4
@@ -15677,13 +15733,13 @@ loop814:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop814
+	JGE     loop815
 
-rest815:
+rest816:
 	ADDQ $+64, DX
-	JLE  done817
+	JLE  done818
 
-tail816:
+tail817:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15699,9 +15755,9 @@ tail816:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail816
+	JGT       tail817
 
-done817:
+done818:
 	VZEROUPPER
 	RET
 
@@ -15722,9 +15778,9 @@ TEXT ·hardSwishAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest819
+	JLT          rest820
 
-loop818:
+loop819:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z5
 	VADDPS  Z2, Z5, Z5
@@ -15756,13 +15812,13 @@ loop818:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop818
+	JGE     loop819
 
-rest819:
+rest820:
 	ADDQ $+64, DX
-	JLE  done821
+	JLE  done822
 
-tail820:
+tail821:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15779,9 +15835,9 @@ tail820:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail820
+	JGT       tail821
 
-done821:
+done822:
 	VZEROUPPER
 	RET
 
@@ -15796,12 +15852,12 @@ TEXT ·winograd6AVX512(SB), NOSPLIT, $0-64
 	LEAQ (DI)(DI*4), R9
 	MOVQ groups+48(FP), R10
 
-groups822:
+groups823:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), SI
 	MOVQ n+56(FP), R11
 
-along823:
+along824:
 	VMOVUPS     (SI), Z0
 	VMOVUPS     (SI)(DI*1), Z1
 	VMOVUPS     (SI)(DI*2), Z2
@@ -15839,13 +15895,13 @@ along823:
 	ADDQ        $+64, AX
 	ADDQ        $+64, SI
 	SUBQ        $+16, R11
-	JGT         along823
+	JGT         along824
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R10
-	JNZ         groups822
+	JNZ         groups823
 	VZEROUPPER
 	RET
 
@@ -15949,12 +16005,12 @@ TEXT ·winograd4AVX512(SB), NOSPLIT, $0-64
 	LEAQ (SI)(SI*4), R8
 	MOVQ groups+48(FP), R9
 
-groups824:
+groups825:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), BX
 	MOVQ n+56(FP), R10
 
-along825:
+along826:
 	VMOVUPS     (BX), Z0
 	VMOVUPS     (BX)(SI*1), Z1
 	VMOVUPS     (BX)(SI*2), Z2
@@ -15986,13 +16042,13 @@ along825:
 	ADDQ        $+64, AX
 	ADDQ        $+64, BX
 	SUBQ        $+16, R10
-	JGT         along825
+	JGT         along826
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R9
-	JNZ         groups824
+	JNZ         groups825
 	VZEROUPPER
 	RET
 
@@ -16041,12 +16097,12 @@ TEXT ·winograd2AVX512(SB), NOSPLIT, $0-64
 	LEAQ (BX)(BX*4), DI
 	MOVQ groups+48(FP), R8
 
-groups826:
+groups827:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), DX
 	MOVQ n+56(FP), R9
 
-along827:
+along828:
 	VMOVUPS     (DX), Z0
 	VMOVUPS     (DX)(BX*1), Z1
 	VMOVUPS     (DX)(BX*2), Z2
@@ -16068,13 +16124,13 @@ along827:
 	ADDQ        $+64, AX
 	ADDQ        $+64, DX
 	SUBQ        $+16, R9
-	JGT         along827
+	JGT         along828
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R8
-	JNZ         groups826
+	JNZ         groups827
 	VZEROUPPER
 	RET
 
@@ -16096,7 +16152,7 @@ TEXT ·peakAVX512(SB), NOSPLIT, $0-8
 	VPXORD Z11, Z11, Z11
 	VPXORD Z12, Z12, Z12
 
-loop828:
+loop829:
 	VFMADD231PS Z12, Z12, Z0
 	VFMADD231PS Z12, Z12, Z1
 	VFMADD231PS Z12, Z12, Z2
@@ -16110,7 +16166,7 @@ loop828:
 	VFMADD231PS Z12, Z12, Z10
 	VFMADD231PS Z12, Z12, Z11
 	DECQ        AX
-	JNZ         loop828
+	JNZ         loop829
 	VZEROUPPER
 	RET
 
@@ -16122,13 +16178,13 @@ TEXT ·strip12xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row829:
+row830:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done831
+	JEQ     done832
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -16142,7 +16198,7 @@ row829:
 	VMOVUPS 640(SI), Z10
 	VMOVUPS 704(SI), Z11
 
-term830:
+term831:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -16160,7 +16216,7 @@ term830:
 	VFMADD231PS  640(R8), Z12, Z10
 	VFMADD231PS  704(R8), Z12, Z11
 	DECL         DI
-	JNZ          term830
+	JNZ          term831
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -16174,9 +16230,9 @@ term830:
 	VMOVUPS      Z10, 640(SI)
 	VMOVUPS      Z11, 704(SI)
 
-done831:
+done832:
 	DECQ BX
-	JNZ  row829
+	JNZ  row830
 	VZEROUPPER
 	RET
 
@@ -16188,13 +16244,13 @@ TEXT ·strip8xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row832:
+row833:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done834
+	JEQ     done835
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -16204,7 +16260,7 @@ row832:
 	VMOVUPS 384(SI), Z6
 	VMOVUPS 448(SI), Z7
 
-term833:
+term834:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -16218,7 +16274,7 @@ term833:
 	VFMADD231PS  384(R8), Z8, Z6
 	VFMADD231PS  448(R8), Z8, Z7
 	DECL         DI
-	JNZ          term833
+	JNZ          term834
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -16228,9 +16284,9 @@ term833:
 	VMOVUPS      Z6, 384(SI)
 	VMOVUPS      Z7, 448(SI)
 
-done834:
+done835:
 	DECQ BX
-	JNZ  row832
+	JNZ  row833
 	VZEROUPPER
 	RET
 
@@ -16242,19 +16298,19 @@ TEXT ·strip4xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row835:
+row836:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done837
+	JEQ     done838
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
 	VMOVUPS 192(SI), Z3
 
-term836:
+term837:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -16264,15 +16320,15 @@ term836:
 	VFMADD231PS  128(R8), Z4, Z2
 	VFMADD231PS  192(R8), Z4, Z3
 	DECL         DI
-	JNZ          term836
+	JNZ          term837
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
 	VMOVUPS      Z3, 192(SI)
 
-done837:
+done838:
 	DECQ BX
-	JNZ  row835
+	JNZ  row836
 	VZEROUPPER
 	RET
 
@@ -16284,17 +16340,17 @@ TEXT ·strip2xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row838:
+row839:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done840
+	JEQ     done841
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 
-term839:
+term840:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -16302,13 +16358,13 @@ term839:
 	VFMADD231PS  (R8), Z2, Z0
 	VFMADD231PS  64(R8), Z2, Z1
 	DECL         DI
-	JNZ          term839
+	JNZ          term840
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 
-done840:
+done841:
 	DECQ BX
-	JNZ  row838
+	JNZ  row839
 	VZEROUPPER
 	RET
 
@@ -16320,28 +16376,28 @@ TEXT ·strip1xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row841:
+row842:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done843
+	JEQ     done844
 	VMOVUPS (SI), Z0
 
-term842:
+term843:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Z1
 	VFMADD231PS  (R8), Z1, Z0
 	DECL         DI
-	JNZ          term842
+	JNZ          term843
 	VMOVUPS      Z0, (SI)
 
-done843:
+done844:
 	DECQ BX
-	JNZ  row841
+	JNZ  row842
 	VZEROUPPER
 	RET
 
@@ -16356,12 +16412,12 @@ TEXT ·quantiseRowAVX512(SB), NOSPLIT, $0-52
 	VBROADCASTSS word7fffffffAVX512<>+0(SB), Z1
 	XORQ         BX, BX
 
-loop844:
+loop845:
 	VPANDD        (CX)(BX*4), Z1, Z2
 	VPMAXSD       Z2, Z0, Z0
 	ADDQ          $+16, BX
 	CMPQ          BX, DX
-	JLT           loop844
+	JLT           loop845
 	VPANDD        (CX)(DX*4), Z1, Z2
 	VPMAXSD       Z2, Z0, Z0
 	VEXTRACTF64X4 $0x01, Z0, Y1
@@ -16379,13 +16435,13 @@ loop844:
 	VBROADCASTSS  X1, Z1
 	XORQ          BX, BX
 
-loop845:
+loop846:
 	VMULPS    (CX)(BX*4), Z1, Z2
 	VCVTPS2DQ Z2, Z2
 	VPMOVSDB  Z2, (AX)(BX*1)
 	ADDQ      $+16, BX
 	CMPQ      BX, DX
-	JLT       loop845
+	JLT       loop846
 	VMULPS    (CX)(DX*4), Z1, Z2
 	VCVTPS2DQ Z2, Z2
 	VPMOVSDB  Z2, (AX)(DX*1)

@@ -11,6 +11,8 @@ type boostingKernels struct {
 	groupBins         func(cells, bins []uint16, g BinGroups)
 	addMultiples      func(dst, x []uint16, y []uint8, factor uint16)
 	addInt64          func(dst, x []int64)
+	// branch is optional. It moves the rows of one node to its children; see Descend.
+	branch func(places []uint8, bins []uint16, right *[32]uint64, node uint8)
 }
 
 const (
@@ -59,8 +61,8 @@ func PackGradients(dst []int64, d []GradPair, p Packing) (fractions, wholes int6
 
 // BinGroups maps the bins 0 to 255 to fewer histogram cells. Each bin below First, and each of the
 // Tails highest bins, has its own cell. The bins between them share one cell per Stride bins, but
-// the first such group lacks Shift bins, and the last one takes all that remain. Last is the highest
-// cell. First and Stride are at most 128, Tails is below First, and Shift is below Stride.
+// the first such group lacks Shift bins, and the last one takes all that remain. Last is the
+// highest cell. First and Stride are at most 128, Tails is below First, and Shift is below Stride.
 type BinGroups struct{ First, Stride, Shift, Tails, Last uint16 }
 
 // GroupBins writes the cell of each bin to `cells`.

@@ -7,9 +7,9 @@ import (
 
 var (
 	boostingAVX2 = boostingAssembly(logisticGradientsAVX2, packGradientsAVX2, groupBinsAVX2,
-		addMultiplesAVX2, addInt64AVX2)
+		addMultiplesAVX2, addInt64AVX2, branchAVX2)
 	boostingAVX512 = boostingAssembly(logisticGradientsAVX512, packGradientsAVX512, groupBinsAVX512,
-		addMultiplesAVX512, addInt64AVX512)
+		addMultiplesAVX512, addInt64AVX512, branchAVX512)
 )
 
 // boostingAssembly adapts the assembly kernels, which see a GradPair as one 64-bit lane.
@@ -19,6 +19,7 @@ func boostingAssembly(
 	group func(cells, bins []uint16, first, top, shift, reciprocal, limit uint16),
 	addMultiples func(dst, x []uint16, y []uint8, factor uint16),
 	addInt64 func(dst, x []int64),
+	branch func(places []uint8, bins []uint16, right *[32]uint64, node uint8),
 ) boostingKernels {
 	return boostingKernels{
 		logisticGradients: func(d []GradPair, logits, y []float32) { logistic(asLanes(d), logits, y) },
@@ -32,6 +33,7 @@ func boostingAssembly(
 		},
 		addMultiples: addMultiples,
 		addInt64:     addInt64,
+		branch:       branch,
 	}
 }
 

@@ -75,7 +75,8 @@ func TestPackGradients(t *testing.T) {
 
 func TestGroupBins(t *testing.T) {
 	small := BinGroups{First: 2, Stride: 3, Shift: 1, Tails: 2, Last: 7}
-	for bin, want := range map[uint16]uint16{1: 1, 2: 2, 3: 2, 4: 3, 9: 4, 10: 5, 253: 5, 254: 6, 255: 7} {
+	cellOf := map[uint16]uint16{1: 1, 2: 2, 3: 2, 4: 3, 9: 4, 10: 5, 253: 5, 254: 6, 255: 7}
+	for bin, want := range cellOf {
 		if got := small.Cell(bin); got != want {
 			t.Errorf("bin %d is in cell %d, want %d", bin, got, want)
 		}

@@ -28,8 +28,8 @@ func PortableExp(x float64) float64 {
 	return float64(series * math.Float64frombits(uint64(n+1023)<<52))
 }
 
-// CrossEntropyGradient returns the derivatives of the cross-entropy with respect to a logit, for the
-// predicted probability p and the label y. The Hessian is at least one unit.
+// CrossEntropyGradient returns the derivatives of the cross-entropy with respect to a logit, for
+// the predicted probability p and the label y. The Hessian is at least one unit.
 func CrossEntropyGradient(p, y float64) GradPair {
 	return GradPair{int32((p - y) * GradientOne), int32(p*(1-p)*GradientOne) + 1}
 }

@@ -95,6 +95,7 @@ func Collect(s *Schema, rows []Row) []int64 {
 	return sums
 }
 
+// collectRows is the number of rows in a chunk of Collect.
 const collectRows = 512
 
 // collect adds the column's values, which are at index `place` of each row, to its sums.
@@ -513,8 +514,8 @@ func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
 	return x, y
 }
 
-// EachBatch passes the result of Matrix to the callback, for at most `batch` rows at a time. `first`
-// is the index of the batch's first row. The callback must not retain x or y.
+// EachBatch passes the result of Matrix to the callback, for at most `batch` rows at a time.
+// `first` is the index of the batch's first row. The callback must not retain x or y.
 func EachBatch(t *Statistics, rows []Row, batch int, do func(first int, x, y []float32)) {
 	width := t.schema.Features()
 	batch = min(batch, len(rows))

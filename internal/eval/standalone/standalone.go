@@ -88,8 +88,8 @@ type Examples struct {
 	// keeps four bytes per predicted output, so that the next pass adds only the new tree. This saves
 	// time if every call predicts the same batches in the same order.
 	Validate func(task.Predictor) (model.Evaluation, error)
-	// OwnCache gives Validate a predictor that keeps nothing. A caller with a memory limit sets it, and
-	// uses family.Incremental itself.
+	// OwnCache gives Validate a predictor that keeps nothing. A caller with a memory limit sets it,
+	// and uses family.Incremental itself.
 	OwnCache bool
 	Task     task.Task
 }

@@ -15,6 +15,7 @@ func (g *generator) boosting() {
 	g.groupBins()
 	g.addMultiples()
 	g.addInt64()
+	g.branch()
 }
 
 // indexedLoop emits a loop over the slice parameter `over`, in steps of `lanes` elements. The body

@@ -107,17 +107,15 @@ func (b *booster) next() tree {
 		}
 	}
 	b.tree = tree{Nodes: make([]node, 1)}
-	b.grow(0, b.order, sum, b.histogram(b.order), b.depth)
-	for _, row := range b.order[len(b.order):n] {
-		b.tree.add(b.margins[int(row)*k:][:k], b.rows.bins(int(row)))
-	}
+	b.grow(0, b.order, b.order[len(b.order):n], sum, b.histogram(b.order), b.depth)
 	return tree{slices.Clone(b.tree.Nodes), slices.Clone(b.tree.Values)}
 }
 
 // grow builds the subtree whose root is b.tree.Nodes[at]. That node becomes a leaf if depth is 0 or
 // no split reduces the loss. `histogram` is nil if depth is 0. The caller must not use `histogram`
-// after the call. grow adds the leaf values to the raw outputs of the given rows.
-func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth int) {
+// after the call. grow adds the leaf values to the raw outputs of the training rows `rows`, and of
+// the unsampled rows that reach the node.
+func (b *booster) grow(at int32, rows, unsampled []int32, sum, histogram []gradient, depth int) {
 	var best split
 	if depth > 0 {
 		best = b.bestSplit(histogram, sum)
@@ -130,6 +128,9 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 			for _, row := range rows {
 				b.margins[int(row)*len(sum)+k] += value
 			}
+			for _, row := range unsampled {
+				b.margins[int(row)*len(sum)+k] += value
+			}
 		}
 		b.free(histogram)
 		return
@@ -137,7 +138,7 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	first := int32(len(b.tree.Nodes))
 	b.tree.Nodes[at] = node{best.right, int32(best.column), first}
 	b.tree.Nodes = append(b.tree.Nodes, node{}, node{})
-	parts := b.partition(rows, best)
+	parts, others := b.partition(rows, best), b.partition(unsampled, best)
 	subtractGradients(sum, best.sum)
 	var histograms [2][]gradient
 	// The children may be split again, so each needs a histogram. Compute the smaller child's
@@ -153,8 +154,8 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	} else {
 		b.free(histogram)
 	}
-	b.grow(first, parts[0], sum, histograms[0], depth-1)
-	b.grow(first+1, parts[1], best.sum, histograms[1], depth-1)
+	b.grow(first, parts[0], others[0], sum, histograms[0], depth-1)
+	b.grow(first+1, parts[1], others[1], best.sum, histograms[1], depth-1)
 }
 
 // partition reorders rows in place and returns the rows of the left and the right child. Inlining
@@ -182,11 +183,7 @@ func (b *booster) histogram(rows []int32) (h []gradient) {
 	}
 	// Most models have a single raw output. This special case for them is several times as fast.
 	if k == 1 {
-		for cached := range slices.Chunk(rows, 256) {
-			for j, c := range b.used {
-				b.addColumn((*[binCount]gradient)(h[j*binCount:]), cached, c)
-			}
-		}
+		b.addSingle(h, rows)
 		return h
 	}
 	for _, row := range rows {
@@ -198,15 +195,18 @@ func (b *booster) histogram(rows []int32) (h []gradient) {
 	return h
 }
 
-// addColumn adds rows with a single raw output to the histogram of one column. Like partition, it
-// is faster if it is not inlined.
+// addSingle adds rows with a single raw output to a histogram. Like partition, it is faster if it
+// is not inlined.
 //
 //go:noinline
-func (b *booster) addColumn(h *[binCount]gradient, rows []int32, column int) {
-	bins, width, gradients := b.rows.all[column:], b.rows.width, b.gradients
+func (b *booster) addSingle(h []gradient, rows []int32) {
+	used, all, width, gradients := b.used, b.rows.all, b.rows.width, b.gradients
 	for _, row := range rows {
-		to, one := &h[bins[int(row)*width]%binCount], gradients[row]
-		to.g, to.h = to.g+one.g, to.h+one.h
+		bins, one := all[int(row)*width:], gradients[row]
+		for j, c := range used {
+			to := &h[j*binCount+int(bins[c])]
+			to.g, to.h = to.g+one.g, to.h+one.h
+		}
 	}
 }
 

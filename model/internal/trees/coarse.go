@@ -63,7 +63,8 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	g, h := int32(hash)&gMask, int32(hash>>32)&hMask
 	for k, d := range row {
 		g, h = g&gMask+d.G, h&hMask+d.H
-		row[k] = gradPair{G: min(max(g>>u.g, -u.maxPerRow.G), u.maxPerRow.G) << u.g, H: min(h>>u.h, u.maxPerRow.H) << u.h}
+		row[k] = gradPair{G: min(max(g>>u.g, -u.maxPerRow.G), u.maxPerRow.G) << u.g,
+			H: min(h>>u.h, u.maxPerRow.H) << u.h}
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 // has more cells at the deepest levels than the kernel can address.
 func TestHistogramsAreTheSumsOfTheirRows(t *testing.T) {
 	inputs := []Input{{MaxBins, true}, {3, false}, {}, {20, true}, {MaxCategories, false}}
-	e := New(Shape{Inputs: inputs, Objective: Softmax(2), Trees: 20, Depth: MaxDepth, Bins: 32, Tails: 5})
+	e := New(Shape{Inputs: inputs, Objective: Softmax(2), Trees: 20, Depth: MaxDepth,
+		Bins: 32, Tails: 5})
 	params := make([]float32, e.ends[3])
 	rng := rand.New(rand.NewPCG(1, 1))
 	for seed, rows := range []int{1, 100, 3001, blockRows} {
@@ -51,8 +52,8 @@ func TestHistogramsAreTheSumsOfTheirRows(t *testing.T) {
 	}
 }
 
-// The quick test of an input never rejects a threshold that the full search accepts, and does reject
-// an input whose best gain is slightly too low.
+// The quick test of an input never rejects a threshold that the full search accepts, and does
+// reject an input whose best gain is slightly too low.
 func TestMayExceedAgreesWithTheGain(t *testing.T) {
 	r := start(t, Logistic{}, 2, 2)
 	s := &splitSearch{paramView: r.model(r.params), shrink: 3, minWeight: 2}
@@ -74,5 +75,13 @@ func TestMayExceedAgreesWithTheGain(t *testing.T) {
 		if !s.mayExceed(best*(1-1e-15)) || s.mayExceed(best*1.001) {
 			t.Fatalf("cells %v with the best gain %v are misjudged", s.sums[0], best)
 		}
+	}
+}
+
+func BenchmarkStep(b *testing.B) {
+	r := start(b, Logistic{}, 6, 1000)
+	rows := r.prepare(draw(1, 200_000, objectives[Logistic{}]))
+	for b.Loop() {
+		r.Advance(r.params, r.sum(rows...))
 	}
 }

@@ -54,7 +54,10 @@ func (Logistic) Outputs() int           { return 1 }
 func (Logistic) accepts(y float32) bool { return y >= 0 && y <= 1 }
 func (Logistic) hessianUnit() float64   { return fixedPointOne }
 
-func (Logistic) maxMagnitude() gradPair { return gradPair{G: fixedPointOne, H: fixedPointOne/4 + 1} }
+func (Logistic) maxMagnitude() gradPair {
+	return gradPair{G: fixedPointOne, H: fixedPointOne/4 + 1}
+}
+
 func (Logistic) maxHessianSum() float64 { return .25 + maxHessianRounding }
 
 // droppedBits returns how many low bits of a gradient and a Hessian are rounded away in
@@ -158,7 +161,10 @@ func (Squared) Outputs() int           { return 1 }
 func (Squared) accepts(y float32) bool { return y-y == 0 }
 func (Squared) hessianUnit() float64   { return countUnit }
 
-func (Squared) maxMagnitude() gradPair { return gradPair{G: maxGradient * fixedPointOne, H: countUnit} }
+func (Squared) maxMagnitude() gradPair {
+	return gradPair{G: maxGradient * fixedPointOne, H: countUnit}
+}
+
 func (Squared) maxHessianSum() float64 { return 1 }
 
 // droppedBits returns how many low bits of a gradient and a Hessian are rounded away in

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/raw"
+	"choir.example/internal/kernel"
 )
 
 // Rows holds examples that have been prepared for training steps. It caches the model's outputs for
@@ -31,7 +32,7 @@ type scoreCache struct {
 }
 
 // blockRows is the maximum number of rows in a block. It is large enough for joint histograms to
-// pay, and small enough for the packed gradients to stay in the CPU cache while all inputs read them.
+// pay, and small enough for the packed gradients to stay in the CPU cache.
 const blockRows = 1 << 16
 
 // Prepare validates and copies the examples x and their targets y, for use with Contribute.
@@ -155,7 +156,7 @@ func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint
 		d.codes = append(d.codes, codes[n:2*n+1]...)
 		router.load(m, d.codes[n:])
 		for i, b := range r.blocks {
-			router.descend(b.bins, d.places[i*blockRows:][:b.rows])
+			kernel.Descend(d.places[i*blockRows:][:b.rows], b.bins, router.level)
 		}
 	}
 	return d.places
