@@ -14645,6 +14645,300 @@ done744:
 	VZEROUPPER
 	RET
 
+// func logisticGradientsAVX512(d []int64, logits []float32, y []float32)
+// Requires: AVX, AVX512F
+TEXT ·logisticGradientsAVX512(SB), NOSPLIT, $0-72
+	VPXORD       Z0, Z0, Z0
+	VBROADCASTSD long3ff0000000000000AVX512<>+0(SB), Z1
+	VBROADCASTSD long40f0000000000000AVX512<>+0(SB), Z2
+	MOVQ         d_base+0(FP), AX
+	MOVQ         logits_base+24(FP), CX
+	MOVQ         y_base+48(FP), DX
+	MOVQ         d_len+8(FP), BX
+	XORQ         SI, SI
+
+loop746:
+	VCVTPS2PD    (CX)(SI*4), Z3
+	VSUBPD       Z3, Z0, Z3
+	VBROADCASTSD longc03e000000000000AVX512<>+0(SB), Z4
+	VMAXPD       Z4, Z3, Z3
+	VBROADCASTSD long403e000000000000AVX512<>+0(SB), Z4
+	VMINPD       Z4, Z3, Z3
+	VBROADCASTSD long3ff71547652b82feAVX512<>+0(SB), Z4
+	VMULPD       Z4, Z3, Z4
+	VBROADCASTSD long4050200000000000AVX512<>+0(SB), Z5
+	VADDPD       Z5, Z4, Z4
+	VCVTTPD2DQ   Z4, Y5
+	VPMOVZXDQ    Y5, Z4
+	VBROADCASTSD long00000000000003bfAVX512<>+0(SB), Z6
+	VPADDQ       Z6, Z4, Z4
+	VPSLLQ       $0x34, Z4, Z4
+	VCVTDQ2PD    Y5, Z5
+	VBROADCASTSD long4050000000000000AVX512<>+0(SB), Z6
+	VSUBPD       Z6, Z5, Z5
+	VBROADCASTSD long3fe62e42fefa39efAVX512<>+0(SB), Z6
+	VMULPD       Z6, Z5, Z5
+	VSUBPD       Z5, Z3, Z5
+	VMULPD       Z5, Z5, Z3
+	VBROADCASTSD long3f81111111111111AVX512<>+0(SB), Z6
+	VMULPD       Z6, Z5, Z6
+	VBROADCASTSD long3fa5555555555555AVX512<>+0(SB), Z7
+	VADDPD       Z7, Z6, Z6
+	VMULPD       Z3, Z6, Z6
+	VBROADCASTSD long3fc5555555555555AVX512<>+0(SB), Z7
+	VMULPD       Z7, Z5, Z7
+	VBROADCASTSD long3fe0000000000000AVX512<>+0(SB), Z8
+	VADDPD       Z8, Z7, Z7
+	VADDPD       Z7, Z6, Z6
+	VMULPD       Z3, Z6, Z6
+	VBROADCASTSD long3ff0000000000000AVX512<>+0(SB), Z3
+	VADDPD       Z3, Z5, Z5
+	VADDPD       Z5, Z6, Z6
+	VMULPD       Z4, Z6, Z6
+	VADDPD       Z1, Z6, Z6
+	VDIVPD       Z6, Z1, Z6
+	VCVTPS2PD    (DX)(SI*4), Z3
+	VSUBPD       Z3, Z6, Z3
+	VMULPD       Z2, Z3, Z3
+	VSUBPD       Z6, Z1, Z4
+	VMULPD       Z6, Z4, Z4
+	VMULPD       Z2, Z4, Z4
+	VCVTTPD2DQ   Z3, Y3
+	VPMOVZXDQ    Y3, Z3
+	VCVTTPD2DQ   Z4, Y4
+	VPMOVZXDQ    Y4, Z4
+	VBROADCASTSD long0000000000000001AVX512<>+0(SB), Z5
+	VPADDQ       Z5, Z4, Z4
+	VPSLLQ       $0x20, Z4, Z4
+	VPORD        Z4, Z3, Z3
+	VMOVUPS      Z3, (AX)(SI*8)
+	ADDQ         $+8, SI
+	CMPQ         SI, BX
+	JLT          loop746
+	VZEROUPPER
+	RET
+
+DATA long40f0000000000000AVX512<>+0(SB)/8, $0x40f0000000000000
+GLOBL long40f0000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA longc03e000000000000AVX512<>+0(SB)/8, $0xc03e000000000000
+GLOBL longc03e000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long403e000000000000AVX512<>+0(SB)/8, $0x403e000000000000
+GLOBL long403e000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3ff71547652b82feAVX512<>+0(SB)/8, $0x3ff71547652b82fe
+GLOBL long3ff71547652b82feAVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long4050200000000000AVX512<>+0(SB)/8, $0x4050200000000000
+GLOBL long4050200000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long00000000000003bfAVX512<>+0(SB)/8, $0x00000000000003bf
+GLOBL long00000000000003bfAVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long4050000000000000AVX512<>+0(SB)/8, $0x4050000000000000
+GLOBL long4050000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fe62e42fefa39efAVX512<>+0(SB)/8, $0x3fe62e42fefa39ef
+GLOBL long3fe62e42fefa39efAVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3f81111111111111AVX512<>+0(SB)/8, $0x3f81111111111111
+GLOBL long3f81111111111111AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fa5555555555555AVX512<>+0(SB)/8, $0x3fa5555555555555
+GLOBL long3fa5555555555555AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fc5555555555555AVX512<>+0(SB)/8, $0x3fc5555555555555
+GLOBL long3fc5555555555555AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long3fe0000000000000AVX512<>+0(SB)/8, $0x3fe0000000000000
+GLOBL long3fe0000000000000AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA long0000000000000001AVX512<>+0(SB)/8, $0x0000000000000001
+GLOBL long0000000000000001AVX512<>(SB), RODATA|NOPTR, $8
+
+// func packGradientsAVX512(dst []int64, d []int64, offset uint64, dropped uint64, hessianBits uint64) (fractions int64, wholes int64)
+// Requires: AVX, AVX2, AVX512DQ, AVX512F, AVX512VL
+TEXT ·packGradientsAVX512(SB), NOSPLIT, $0-88
+	VBROADCASTSD offset+48(FP), Z0
+	VBROADCASTSD dropped+56(FP), Z1
+	VBROADCASTSD hessianBits+64(FP), Z2
+	VBROADCASTSD long0000000000000001AVX512<>+0(SB), Z3
+	VBROADCASTSD long000000000000ffffAVX512<>+0(SB), Z4
+	VPXORD       Z5, Z5, Z5
+	VPXORD       Z6, Z6, Z6
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         d_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	XORQ         BX, BX
+
+loop747:
+	VMOVUPS       (CX)(BX*8), Z7
+	VPMULDQ       Z7, Z7, Z8
+	VPSRLQ        $0x20, Z8, Z9
+	VPADDQ        Z9, Z6, Z6
+	VPSRLQ        $0x10, Z8, Z9
+	VPANDD        Z4, Z9, Z9
+	VPADDQ        Z9, Z5, Z5
+	VPADDD        Z0, Z7, Z7
+	VPSRAVD       Z1, Z7, Z7
+	VPMULDQ       Z3, Z7, Z9
+	VPSLLVQ       Z2, Z9, Z9
+	VPSRLQ        $0x20, Z7, Z7
+	VPADDQ        Z9, Z7, Z7
+	VMOVUPS       Z7, (AX)(BX*8)
+	ADDQ          $+8, BX
+	CMPQ          BX, DX
+	JLT           loop747
+	VEXTRACTI64X4 $0x01, Z5, Y0
+	VPADDQ        Y0, Y5, Y5
+	VEXTRACTI64X2 $0x01, Y5, X0
+	VPADDQ        X0, X5, X5
+	VPSHUFD       $0x4e, X5, X0
+	VPADDQ        X0, X5, X5
+	VMOVQ         X5, AX
+	MOVQ          AX, fractions+72(FP)
+	VEXTRACTI64X4 $0x01, Z6, Y0
+	VPADDQ        Y0, Y6, Y6
+	VEXTRACTI64X2 $0x01, Y6, X0
+	VPADDQ        X0, X6, X6
+	VPSHUFD       $0x4e, X6, X0
+	VPADDQ        X0, X6, X6
+	VMOVQ         X6, AX
+	MOVQ          AX, wholes+80(FP)
+	VZEROUPPER
+	RET
+
+DATA long000000000000ffffAVX512<>+0(SB)/8, $0x000000000000ffff
+GLOBL long000000000000ffffAVX512<>(SB), RODATA|NOPTR, $8
+
+// func groupBinsAVX512(cells []uint16, bins []uint16, first uint16, top uint16, shift uint16, reciprocal uint16, limit uint16)
+// Requires: AVX, AVX512BW, AVX512F
+TEXT ·groupBinsAVX512(SB), NOSPLIT, $0-58
+	VPBROADCASTW first+48(FP), Z0
+	VPBROADCASTW top+50(FP), Z1
+	VPBROADCASTW shift+52(FP), Z2
+	VPBROADCASTW reciprocal+54(FP), Z3
+	VPBROADCASTW limit+56(FP), Z4
+	MOVQ         cells_base+0(FP), AX
+	MOVQ         bins_base+24(FP), CX
+	MOVQ         cells_len+8(FP), DX
+	XORQ         BX, BX
+
+loop748:
+	VMOVUPS  (CX)(BX*2), Z5
+	VPSUBUSW Z1, Z5, Z7
+	VPSUBUSW Z0, Z5, Z6
+	VPADDW   Z2, Z6, Z6
+	VPMULHUW Z3, Z6, Z6
+	VPMINUW  Z0, Z5, Z5
+	VPADDW   Z5, Z6, Z6
+	VPSLLW   $0x09, Z7, Z5
+	VPADDUSW Z5, Z6, Z6
+	VPMINUW  Z4, Z6, Z6
+	VPADDW   Z7, Z6, Z6
+	VMOVUPS  Z6, (AX)(BX*2)
+	ADDQ     $+32, BX
+	CMPQ     BX, DX
+	JLT      loop748
+	VZEROUPPER
+	RET
+
+// func addMultiplesAVX512(dst []uint16, x []uint16, y []uint8, factor uint16)
+// Requires: AVX, AVX512BW, AVX512F
+TEXT ·addMultiplesAVX512(SB), NOSPLIT, $0-74
+	VPBROADCASTW factor+72(FP), Z0
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         y_base+48(FP), DX
+	MOVQ         dst_len+8(FP), BX
+	XORQ         SI, SI
+
+loop749:
+	VPMOVZXBW (DX)(SI*1), Z1
+	VPMULLW   Z0, Z1, Z1
+	VPADDW    (CX)(SI*2), Z1, Z1
+	VMOVUPS   Z1, (AX)(SI*2)
+	ADDQ      $+32, SI
+	CMPQ      SI, BX
+	JLT       loop749
+	VZEROUPPER
+	RET
+
+// func addInt64AVX512(dst []int64, x []int64)
+// Requires: AVX, AVX512F
+TEXT ·addInt64AVX512(SB), NOSPLIT, $0-48
+	MOVQ dst_base+0(FP), AX
+	MOVQ x_base+24(FP), CX
+	MOVQ dst_len+8(FP), DX
+	XORQ BX, BX
+
+loop750:
+	VMOVUPS (CX)(BX*8), Z0
+	VPADDQ  (AX)(BX*8), Z0, Z0
+	VMOVUPS Z0, (AX)(BX*8)
+	ADDQ    $+8, BX
+	CMPQ    BX, DX
+	JLT     loop750
+	VZEROUPPER
+	RET
+
+// func branchAVX512(places []uint8, bins []uint16, right *[32]uint64, node uint8)
+// Requires: AVX, AVX512BW, AVX512F
+TEXT ·branchAVX512(SB), NOSPLIT, $0-57
+	MOVQ            right+48(FP), AX
+	VBROADCASTI32X4 (AX), Z0
+	VBROADCASTI32X4 16(AX), Z1
+	VPBROADCASTB    node+56(FP), Z2
+	VBROADCASTSD    long8040201008040201AVX512<>+0(SB), Z3
+	VBROADCASTSS    word80808080AVX512<>+0(SB), Z4
+	VBROADCASTSS    word0f0f0f0fAVX512<>+0(SB), Z5
+	VBROADCASTSS    word01010101AVX512<>+0(SB), Z6
+	VPMOVZXBQ       evenThenOddAVX512<>+0(SB), Z7
+	MOVQ            places_base+0(FP), AX
+	MOVQ            bins_base+24(FP), CX
+	MOVQ            places_len+8(FP), DX
+	XORQ            BX, BX
+
+loop751:
+	VMOVUPS   (CX)(BX*2), Z8
+	VPACKUSWB 64(CX)(BX*2), Z8, Z8
+	VPERMQ    Z8, Z7, Z8
+	VPSRLW    $0x03, Z8, Z9
+	VPANDD    Z5, Z9, Z9
+	VPANDD    Z4, Z8, Z11
+	VPORD     Z11, Z9, Z9
+	VPSHUFB   Z9, Z0, Z10
+	VPXORD    Z4, Z9, Z9
+	VPSHUFB   Z9, Z1, Z11
+	VPORD     Z11, Z10, Z10
+	VPANDD    Z5, Z8, Z8
+	VPSHUFB   Z8, Z3, Z8
+	VPANDD    Z8, Z10, Z10
+	VPMINUB   Z6, Z10, Z10
+	VPADDB    Z2, Z10, Z10
+	VMOVUPS   (AX)(BX*1), Z8
+	VPCMPEQB  Z2, Z8, K1
+	VPADDB    Z10, Z8, K1, Z8
+	VMOVUPS   Z8, (AX)(BX*1)
+	ADDQ      $+64, BX
+	CMPQ      BX, DX
+	JLT       loop751
+	VZEROUPPER
+	RET
+
+DATA long8040201008040201AVX512<>+0(SB)/8, $0x8040201008040201
+GLOBL long8040201008040201AVX512<>(SB), RODATA|NOPTR, $8
+
+DATA word0f0f0f0fAVX512<>+0(SB)/4, $0x0f0f0f0f
+GLOBL word0f0f0f0fAVX512<>(SB), RODATA|NOPTR, $4
+
+DATA word01010101AVX512<>+0(SB)/4, $0x01010101
+GLOBL word01010101AVX512<>(SB), RODATA|NOPTR, $4
+
+DATA evenThenOddAVX512<>+0(SB)/8, $0x0705030106040200
+GLOBL evenThenOddAVX512<>(SB), RODATA|NOPTR, $8
+
 // func maxPoolAVX512(dst *float32, src *float32, columns int, channels int, kernel int, step int, width int)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
@@ -14654,48 +14948,48 @@ TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
 	SHLQ $0x02, DX
 	MOVQ channels+24(FP), BX
 
-whole746:
+whole752:
 	CMPQ BX, $+16
-	JLT  fewer747
+	JLT  fewer753
 	MOVQ CX, SI
 	MOVQ columns+16(FP), DI
 
-columns748:
+columns754:
 	VMOVUPS (SI), Z0
 	MOVQ    SI, R8
 	MOVQ    kernel+32(FP), R9
 
-kernel749:
+kernel755:
 	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-kernel750:
+kernel756:
 	VMOVUPS   (R10), Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K1
 	VBLENDMPS Z0, Z1, K1, Z0
 	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       kernel750
+	JNZ       kernel756
 	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       kernel749
+	JNZ       kernel755
 	VMOVUPS   Z0, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), SI
 	DECQ      DI
-	JNZ       columns748
+	JNZ       columns754
 	MOVQ      columns+16(FP), SI
 	IMULQ     DX, SI
 	SUBQ      $+64, SI
 	SUBQ      SI, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, BX
-	JMP       whole746
+	JMP       whole752
 
-fewer747:
+fewer753:
 	TESTQ   BX, BX
-	JEQ     done751
+	JEQ     done757
 	MOVQ    $+16, SI
 	CMPQ    BX, SI
 	CMOVQLT BX, SI
@@ -14705,38 +14999,38 @@ fewer747:
 	MOVQ    CX, BX
 	MOVQ    columns+16(FP), SI
 
-columns752:
+columns758:
 	VMOVUPS.Z (BX), K1, Z0
 	MOVQ      BX, DI
 	MOVQ      kernel+32(FP), R8
 
-kernel753:
+kernel759:
 	MOVQ DI, R9
 	MOVQ kernel+32(FP), R10
 
-kernel754:
+kernel760:
 	VMOVUPS.Z (R9), K1, Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K2
 	VBLENDMPS Z0, Z1, K2, Z0
 	ADDQ      DX, R9
 	DECQ      R10
-	JNZ       kernel754
+	JNZ       kernel760
 	ADDQ      width+48(FP), DI
 	DECQ      R8
-	JNZ       kernel753
+	JNZ       kernel759
 	VMOVUPS   Z0, K1, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), BX
 	DECQ      SI
-	JNZ       columns752
+	JNZ       columns758
 	MOVQ      columns+16(FP), BX
 	IMULQ     DX, BX
 	SUBQ      $+64, BX
 	SUBQ      BX, AX
 	ADDQ      $+64, CX
 
-done751:
+done757:
 	VZEROUPPER
 	RET
 
@@ -14753,45 +15047,45 @@ TEXT ·routePoolAVX512(SB), NOSPLIT, $0-80
 	SHLQ   $0x02, SI
 	MOVQ   channels+48(FP), DI
 
-whole755:
+whole761:
 	CMPQ DI, $+16
-	JLT  fewer756
+	JLT  fewer762
 	MOVQ DX, R8
 	MOVQ columns+40(FP), R9
 
-columns757:
+columns763:
 	VMOVUPS (CX), Z1
 	VMOVUPS (BX), Z2
 	MOVQ    R8, R10
 	MOVQ    kernel+56(FP), R11
 
-kernel758:
+kernel764:
 	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-kernel759:
+kernel765:
 	VMOVUPS   (R12), Z3
 	VCMPPS    $0x00, Z2, Z3, K1
 	VBLENDMPS Z1, Z0, K1, Z4
 	VPXORD    Z4, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only760
+	JEQ       only766
 	VMOVUPS   (R12)(AX*1), Z3
 	VADDPS    Z3, Z4, Z4
 
-only760:
+only766:
 	VMOVUPS Z4, (R12)(AX*1)
 	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     kernel759
+	JNZ     kernel765
 	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     kernel758
+	JNZ     kernel764
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), R8
 	DECQ    R9
-	JNZ     columns757
+	JNZ     columns763
 	MOVQ    columns+40(FP), R8
 	IMULQ   SI, R8
 	SUBQ    $+64, R8
@@ -14799,11 +15093,11 @@ only760:
 	SUBQ    R8, BX
 	ADDQ    $+64, DX
 	SUBQ    $+16, DI
-	JMP     whole755
+	JMP     whole761
 
-fewer756:
+fewer762:
 	TESTQ   DI, DI
-	JEQ     done761
+	JEQ     done767
 	MOVQ    $+16, R8
 	CMPQ    DI, R8
 	CMOVQLT DI, R8
@@ -14813,39 +15107,39 @@ fewer756:
 	MOVQ    DX, DI
 	MOVQ    columns+40(FP), R8
 
-columns762:
+columns768:
 	VMOVUPS.Z (CX), K1, Z1
 	VMOVUPS.Z (BX), K1, Z2
 	MOVQ      DI, R9
 	MOVQ      kernel+56(FP), R10
 
-kernel763:
+kernel769:
 	MOVQ R9, R11
 	MOVQ kernel+56(FP), R12
 
-kernel764:
+kernel770:
 	VMOVUPS.Z (R11), K1, Z3
 	VCMPPS    $0x00, Z2, Z3, K2
 	VBLENDMPS Z1, Z0, K2, Z5
 	VPXORD    Z5, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only765
+	JEQ       only771
 	VMOVUPS.Z (R11)(AX*1), K1, Z3
 	VADDPS    Z3, Z5, Z5
 
-only765:
+only771:
 	VMOVUPS Z5, K1, (R11)(AX*1)
 	ADDQ    SI, R11
 	DECQ    R12
-	JNZ     kernel764
+	JNZ     kernel770
 	ADDQ    width+72(FP), R9
 	DECQ    R10
-	JNZ     kernel763
+	JNZ     kernel769
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), DI
 	DECQ    R8
-	JNZ     columns762
+	JNZ     columns768
 	MOVQ    columns+40(FP), AX
 	IMULQ   SI, AX
 	SUBQ    $+64, AX
@@ -14853,7 +15147,7 @@ only765:
 	SUBQ    AX, BX
 	ADDQ    $+64, DX
 
-done761:
+done767:
 	VZEROUPPER
 	RET
 
@@ -14864,19 +15158,19 @@ TEXT ·moveAVX512(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-whole766:
+whole772:
 	CMPQ DX, $+128
-	JLT  fewer767
+	JLT  fewer773
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows768:
+rows774:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols769:
+cols775:
 	VMOVUPS (R9), Z0
 	VMOVUPS 64(R9), Z1
 	VMOVUPS 128(R9), Z2
@@ -14886,7 +15180,7 @@ cols769:
 	VMOVUPS 384(R9), Z6
 	VMOVUPS 448(R9), Z7
 	CMPQ    add+72(FP), $+0
-	JEQ     only770
+	JEQ     only776
 	VMOVUPS (R8), Z8
 	VADDPS  Z8, Z0, Z0
 	VMOVUPS 64(R8), Z8
@@ -14904,7 +15198,7 @@ cols769:
 	VMOVUPS 448(R8), Z8
 	VADDPS  Z8, Z7, Z7
 
-only770:
+only776:
 	VMOVUPS Z0, (R8)
 	VMOVUPS Z1, 64(R8)
 	VMOVUPS Z2, 128(R8)
@@ -14916,93 +15210,93 @@ only770:
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols769
+	JNZ     cols775
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows768
+	JNZ     rows774
 	ADDQ    $+512, AX
 	ADDQ    $+512, CX
 	SUBQ    $+128, DX
-	JMP     whole766
+	JMP     whole772
 
-fewer767:
-whole771:
+fewer773:
+whole777:
 	CMPQ DX, $+32
-	JLT  fewer772
+	JLT  fewer778
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows773:
+rows779:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols774:
+cols780:
 	VMOVUPS (R9), Z0
 	VMOVUPS 64(R9), Z1
 	CMPQ    add+72(FP), $+0
-	JEQ     only775
+	JEQ     only781
 	VMOVUPS (R8), Z2
 	VADDPS  Z2, Z0, Z0
 	VMOVUPS 64(R8), Z2
 	VADDPS  Z2, Z1, Z1
 
-only775:
+only781:
 	VMOVUPS Z0, (R8)
 	VMOVUPS Z1, 64(R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols774
+	JNZ     cols780
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows773
+	JNZ     rows779
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JMP     whole771
+	JMP     whole777
 
-fewer772:
-whole776:
+fewer778:
+whole782:
 	CMPQ DX, $+16
-	JLT  fewer777
+	JLT  fewer783
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows778:
+rows784:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols779:
+cols785:
 	VMOVUPS (R9), Z0
 	CMPQ    add+72(FP), $+0
-	JEQ     only780
+	JEQ     only786
 	VMOVUPS (R8), Z1
 	VADDPS  Z1, Z0, Z0
 
-only780:
+only786:
 	VMOVUPS Z0, (R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols779
+	JNZ     cols785
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows778
+	JNZ     rows784
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 	SUBQ    $+16, DX
-	JMP     whole776
+	JMP     whole782
 
-fewer777:
+fewer783:
 	TESTQ   DX, DX
-	JEQ     done781
+	JEQ     done787
 	MOVQ    $+16, BX
 	CMPQ    DX, BX
 	CMOVQLT DX, BX
@@ -15013,32 +15307,32 @@ fewer777:
 	MOVQ    CX, BX
 	MOVQ    rows+48(FP), SI
 
-rows782:
+rows788:
 	MOVQ DX, DI
 	MOVQ BX, R8
 	MOVQ cols+56(FP), R9
 
-cols783:
+cols789:
 	VMOVUPS.Z (R8), K1, Z0
 	CMPQ      add+72(FP), $+0
-	JEQ       only784
+	JEQ       only790
 	VMOVUPS.Z (DI), K1, Z1
 	VADDPS    Z1, Z0, Z0
 
-only784:
+only790:
 	VMOVUPS Z0, K1, (DI)
 	ADDQ    dstColumn+16(FP), DI
 	ADDQ    srcColumn+40(FP), R8
 	DECQ    R9
-	JNZ     cols783
+	JNZ     cols789
 	ADDQ    dstRow+8(FP), DX
 	ADDQ    srcRow+32(FP), BX
 	DECQ    SI
-	JNZ     rows782
+	JNZ     rows788
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 
-done781:
+done787:
 	VZEROUPPER
 	RET
 
@@ -15051,13 +15345,13 @@ TEXT ·depthwiseAVX512(SB), NOSPLIT, $0-96
 	SHLQ         $0x02, AX
 	MOVQ         windows+32(FP), CX
 
-windows785:
+windows791:
 	XORQ DX, DX
 	MOVQ channels+40(FP), BX
 
-whole786:
+whole792:
 	CMPQ    BX, $+128
-	JLT     fewer787
+	JLT     fewer793
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15074,12 +15368,12 @@ whole786:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows788:
+rows794:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns789:
+columns795:
 	VMOVUPS     (R9), Z10
 	VMOVUPS     (R10), Z11
 	VFMADD231PS Z10, Z11, Z2
@@ -15107,11 +15401,11 @@ columns789:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns789
+	JNZ         columns795
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows788
+	JNZ         rows794
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15140,12 +15434,12 @@ columns789:
 	VMOVUPS     Z9, 448(SI)
 	ADDQ        $+512, DX
 	SUBQ        $+128, BX
-	JMP         whole786
+	JMP         whole792
 
-fewer787:
-whole790:
+fewer793:
+whole796:
 	CMPQ    BX, $+64
-	JLT     fewer791
+	JLT     fewer797
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15158,12 +15452,12 @@ whole790:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows792:
+rows798:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns793:
+columns799:
 	VMOVUPS     (R9), Z6
 	VMOVUPS     (R10), Z7
 	VFMADD231PS Z6, Z7, Z2
@@ -15179,11 +15473,11 @@ columns793:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns793
+	JNZ         columns799
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows792
+	JNZ         rows798
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15200,12 +15494,12 @@ columns793:
 	VMOVUPS     Z5, 192(SI)
 	ADDQ        $+256, DX
 	SUBQ        $+64, BX
-	JMP         whole790
+	JMP         whole796
 
-fewer791:
-whole794:
+fewer797:
+whole800:
 	CMPQ    BX, $+32
-	JLT     fewer795
+	JLT     fewer801
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15216,12 +15510,12 @@ whole794:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows796:
+rows802:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns797:
+columns803:
 	VMOVUPS     (R9), Z4
 	VMOVUPS     (R10), Z5
 	VFMADD231PS Z4, Z5, Z2
@@ -15231,11 +15525,11 @@ columns797:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns797
+	JNZ         columns803
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows796
+	JNZ         rows802
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15246,12 +15540,12 @@ columns797:
 	VMOVUPS     Z3, 64(SI)
 	ADDQ        $+128, DX
 	SUBQ        $+32, BX
-	JMP         whole794
+	JMP         whole800
 
-fewer795:
-whole798:
+fewer801:
+whole804:
 	CMPQ    BX, $+16
-	JLT     fewer799
+	JLT     fewer805
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -15261,23 +15555,23 @@ whole798:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows800:
+rows806:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns801:
+columns807:
 	VMOVUPS     (R9), Z3
 	VMOVUPS     (R10), Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns801
+	JNZ         columns807
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows800
+	JNZ         rows806
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -15285,11 +15579,11 @@ columns801:
 	VMOVUPS     Z2, (SI)
 	ADDQ        $+64, DX
 	SUBQ        $+16, BX
-	JMP         whole798
+	JMP         whole804
 
-fewer799:
+fewer805:
 	TESTQ     BX, BX
-	JEQ       done802
+	JEQ       done808
 	MOVQ      $+16, SI
 	CMPQ      BX, SI
 	CMOVQLT   BX, SI
@@ -15305,23 +15599,23 @@ fewer799:
 	ADDQ      DX, SI
 	MOVQ      rows+48(FP), DI
 
-rows803:
+rows809:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ columns+56(FP), R10
 
-columns804:
+columns810:
 	VMOVUPS.Z   (R8), K1, Z3
 	VMOVUPS.Z   (R9), K1, Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R8
 	ADDQ        weightColumn+80(FP), R9
 	DECQ        R10
-	JNZ         columns804
+	JNZ         columns810
 	ADDQ        width+72(FP), BX
 	ADDQ        AX, SI
 	DECQ        DI
-	JNZ         rows803
+	JNZ         rows809
 	MOVQ        dst+0(FP), BX
 	ADDQ        DX, BX
 	VMAXPS      Z2, Z0, Z2
@@ -15329,12 +15623,12 @@ columns804:
 	VMOVUPS     Z2, K1, (BX)
 	ADDQ        $+64, DX
 
-done802:
+done808:
 	ADDQ AX, dst+0(FP)
 	MOVQ step+64(FP), DX
 	ADDQ DX, src+8(FP)
 	DECQ CX
-	JNZ  windows785
+	JNZ  windows791
 	VZEROUPPER
 	RET
 
@@ -15347,9 +15641,9 @@ TEXT ·relu6AVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest806
+	JLT          rest812
 
-loop805:
+loop811:
 	VMOVUPS (CX), Z2
 	VMAXPS  Z2, Z0, Z2
 	VMINPS  Z2, Z1, Z2
@@ -15369,13 +15663,13 @@ loop805:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop805
+	JGE     loop811
 
-rest806:
+rest812:
 	ADDQ $+64, DX
-	JLE  done808
+	JLE  done814
 
-tail807:
+tail813:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15389,9 +15683,9 @@ tail807:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail807
+	JGT       tail813
 
-done808:
+done814:
 	VZEROUPPER
 	RET
 
@@ -15409,9 +15703,9 @@ TEXT ·hardSigmoidAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest810
+	JLT          rest816
 
-loop809:
+loop815:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z4
 	VADDPS  Z2, Z4, Z4
@@ -15439,13 +15733,13 @@ loop809:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop809
+	JGE     loop815
 
-rest810:
+rest816:
 	ADDQ $+64, DX
-	JLE  done812
+	JLE  done818
 
-tail811:
+tail817:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15461,9 +15755,9 @@ tail811:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail811
+	JGT       tail817
 
-done812:
+done818:
 	VZEROUPPER
 	RET
 
@@ -15484,9 +15778,9 @@ TEXT ·hardSwishAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest814
+	JLT          rest820
 
-loop813:
+loop819:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z5
 	VADDPS  Z2, Z5, Z5
@@ -15518,13 +15812,13 @@ loop813:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop813
+	JGE     loop819
 
-rest814:
+rest820:
 	ADDQ $+64, DX
-	JLE  done816
+	JLE  done822
 
-tail815:
+tail821:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15541,9 +15835,9 @@ tail815:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail815
+	JGT       tail821
 
-done816:
+done822:
 	VZEROUPPER
 	RET
 
@@ -15558,12 +15852,12 @@ TEXT ·winograd6AVX512(SB), NOSPLIT, $0-64
 	LEAQ (DI)(DI*4), R9
 	MOVQ groups+48(FP), R10
 
-groups817:
+groups823:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), SI
 	MOVQ n+56(FP), R11
 
-along818:
+along824:
 	VMOVUPS     (SI), Z0
 	VMOVUPS     (SI)(DI*1), Z1
 	VMOVUPS     (SI)(DI*2), Z2
@@ -15601,13 +15895,13 @@ along818:
 	ADDQ        $+64, AX
 	ADDQ        $+64, SI
 	SUBQ        $+16, R11
-	JGT         along818
+	JGT         along824
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R10
-	JNZ         groups817
+	JNZ         groups823
 	VZEROUPPER
 	RET
 
@@ -15711,12 +16005,12 @@ TEXT ·winograd4AVX512(SB), NOSPLIT, $0-64
 	LEAQ (SI)(SI*4), R8
 	MOVQ groups+48(FP), R9
 
-groups819:
+groups825:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), BX
 	MOVQ n+56(FP), R10
 
-along820:
+along826:
 	VMOVUPS     (BX), Z0
 	VMOVUPS     (BX)(SI*1), Z1
 	VMOVUPS     (BX)(SI*2), Z2
@@ -15748,13 +16042,13 @@ along820:
 	ADDQ        $+64, AX
 	ADDQ        $+64, BX
 	SUBQ        $+16, R10
-	JGT         along820
+	JGT         along826
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R9
-	JNZ         groups819
+	JNZ         groups825
 	VZEROUPPER
 	RET
 
@@ -15803,12 +16097,12 @@ TEXT ·winograd2AVX512(SB), NOSPLIT, $0-64
 	LEAQ (BX)(BX*4), DI
 	MOVQ groups+48(FP), R8
 
-groups821:
+groups827:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), DX
 	MOVQ n+56(FP), R9
 
-along822:
+along828:
 	VMOVUPS     (DX), Z0
 	VMOVUPS     (DX)(BX*1), Z1
 	VMOVUPS     (DX)(BX*2), Z2
@@ -15830,13 +16124,13 @@ along822:
 	ADDQ        $+64, AX
 	ADDQ        $+64, DX
 	SUBQ        $+16, R9
-	JGT         along822
+	JGT         along828
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R8
-	JNZ         groups821
+	JNZ         groups827
 	VZEROUPPER
 	RET
 
@@ -15858,7 +16152,7 @@ TEXT ·peakAVX512(SB), NOSPLIT, $0-8
 	VPXORD Z11, Z11, Z11
 	VPXORD Z12, Z12, Z12
 
-loop823:
+loop829:
 	VFMADD231PS Z12, Z12, Z0
 	VFMADD231PS Z12, Z12, Z1
 	VFMADD231PS Z12, Z12, Z2
@@ -15872,7 +16166,7 @@ loop823:
 	VFMADD231PS Z12, Z12, Z10
 	VFMADD231PS Z12, Z12, Z11
 	DECQ        AX
-	JNZ         loop823
+	JNZ         loop829
 	VZEROUPPER
 	RET
 
@@ -15884,13 +16178,13 @@ TEXT ·strip12xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row824:
+row830:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done826
+	JEQ     done832
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -15904,7 +16198,7 @@ row824:
 	VMOVUPS 640(SI), Z10
 	VMOVUPS 704(SI), Z11
 
-term825:
+term831:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -15922,7 +16216,7 @@ term825:
 	VFMADD231PS  640(R8), Z12, Z10
 	VFMADD231PS  704(R8), Z12, Z11
 	DECL         DI
-	JNZ          term825
+	JNZ          term831
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -15936,111 +16230,15 @@ term825:
 	VMOVUPS      Z10, 640(SI)
 	VMOVUPS      Z11, 704(SI)
 
-done826:
-	DECQ BX
-	JNZ  row824
-	VZEROUPPER
-	RET
-
-// func strip8xAVX512(dst *float32, b *float32, list *float32, rows int)
-// Requires: AVX, AVX512F
-TEXT ·strip8xAVX512(SB), NOSPLIT, $0-32
-	MOVQ dst+0(FP), AX
-	MOVQ b+8(FP), CX
-	MOVQ list+16(FP), DX
-	MOVQ rows+24(FP), BX
-
-row827:
-	MOVL    (DX), SI
-	LEAQ    (AX)(SI*4), SI
-	ADDQ    $+8, DX
-	MOVL    -4(DX), DI
-	TESTL   DI, DI
-	JEQ     done829
-	VMOVUPS (SI), Z0
-	VMOVUPS 64(SI), Z1
-	VMOVUPS 128(SI), Z2
-	VMOVUPS 192(SI), Z3
-	VMOVUPS 256(SI), Z4
-	VMOVUPS 320(SI), Z5
-	VMOVUPS 384(SI), Z6
-	VMOVUPS 448(SI), Z7
-
-term828:
-	MOVL         (DX), R8
-	LEAQ         (CX)(R8*4), R8
-	ADDQ         $+8, DX
-	VBROADCASTSS -4(DX), Z8
-	VFMADD231PS  (R8), Z8, Z0
-	VFMADD231PS  64(R8), Z8, Z1
-	VFMADD231PS  128(R8), Z8, Z2
-	VFMADD231PS  192(R8), Z8, Z3
-	VFMADD231PS  256(R8), Z8, Z4
-	VFMADD231PS  320(R8), Z8, Z5
-	VFMADD231PS  384(R8), Z8, Z6
-	VFMADD231PS  448(R8), Z8, Z7
-	DECL         DI
-	JNZ          term828
-	VMOVUPS      Z0, (SI)
-	VMOVUPS      Z1, 64(SI)
-	VMOVUPS      Z2, 128(SI)
-	VMOVUPS      Z3, 192(SI)
-	VMOVUPS      Z4, 256(SI)
-	VMOVUPS      Z5, 320(SI)
-	VMOVUPS      Z6, 384(SI)
-	VMOVUPS      Z7, 448(SI)
-
-done829:
-	DECQ BX
-	JNZ  row827
-	VZEROUPPER
-	RET
-
-// func strip4xAVX512(dst *float32, b *float32, list *float32, rows int)
-// Requires: AVX, AVX512F
-TEXT ·strip4xAVX512(SB), NOSPLIT, $0-32
-	MOVQ dst+0(FP), AX
-	MOVQ b+8(FP), CX
-	MOVQ list+16(FP), DX
-	MOVQ rows+24(FP), BX
-
-row830:
-	MOVL    (DX), SI
-	LEAQ    (AX)(SI*4), SI
-	ADDQ    $+8, DX
-	MOVL    -4(DX), DI
-	TESTL   DI, DI
-	JEQ     done832
-	VMOVUPS (SI), Z0
-	VMOVUPS 64(SI), Z1
-	VMOVUPS 128(SI), Z2
-	VMOVUPS 192(SI), Z3
-
-term831:
-	MOVL         (DX), R8
-	LEAQ         (CX)(R8*4), R8
-	ADDQ         $+8, DX
-	VBROADCASTSS -4(DX), Z4
-	VFMADD231PS  (R8), Z4, Z0
-	VFMADD231PS  64(R8), Z4, Z1
-	VFMADD231PS  128(R8), Z4, Z2
-	VFMADD231PS  192(R8), Z4, Z3
-	DECL         DI
-	JNZ          term831
-	VMOVUPS      Z0, (SI)
-	VMOVUPS      Z1, 64(SI)
-	VMOVUPS      Z2, 128(SI)
-	VMOVUPS      Z3, 192(SI)
-
 done832:
 	DECQ BX
 	JNZ  row830
 	VZEROUPPER
 	RET
 
-// func strip2xAVX512(dst *float32, b *float32, list *float32, rows int)
+// func strip8xAVX512(dst *float32, b *float32, list *float32, rows int)
 // Requires: AVX, AVX512F
-TEXT ·strip2xAVX512(SB), NOSPLIT, $0-32
+TEXT ·strip8xAVX512(SB), NOSPLIT, $0-32
 	MOVQ dst+0(FP), AX
 	MOVQ b+8(FP), CX
 	MOVQ list+16(FP), DX
@@ -16055,18 +16253,36 @@ row833:
 	JEQ     done835
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
+	VMOVUPS 128(SI), Z2
+	VMOVUPS 192(SI), Z3
+	VMOVUPS 256(SI), Z4
+	VMOVUPS 320(SI), Z5
+	VMOVUPS 384(SI), Z6
+	VMOVUPS 448(SI), Z7
 
 term834:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
-	VBROADCASTSS -4(DX), Z2
-	VFMADD231PS  (R8), Z2, Z0
-	VFMADD231PS  64(R8), Z2, Z1
+	VBROADCASTSS -4(DX), Z8
+	VFMADD231PS  (R8), Z8, Z0
+	VFMADD231PS  64(R8), Z8, Z1
+	VFMADD231PS  128(R8), Z8, Z2
+	VFMADD231PS  192(R8), Z8, Z3
+	VFMADD231PS  256(R8), Z8, Z4
+	VFMADD231PS  320(R8), Z8, Z5
+	VFMADD231PS  384(R8), Z8, Z6
+	VFMADD231PS  448(R8), Z8, Z7
 	DECL         DI
 	JNZ          term834
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
+	VMOVUPS      Z2, 128(SI)
+	VMOVUPS      Z3, 192(SI)
+	VMOVUPS      Z4, 256(SI)
+	VMOVUPS      Z5, 320(SI)
+	VMOVUPS      Z6, 384(SI)
+	VMOVUPS      Z7, 448(SI)
 
 done835:
 	DECQ BX
@@ -16074,9 +16290,9 @@ done835:
 	VZEROUPPER
 	RET
 
-// func strip1xAVX512(dst *float32, b *float32, list *float32, rows int)
+// func strip4xAVX512(dst *float32, b *float32, list *float32, rows int)
 // Requires: AVX, AVX512F
-TEXT ·strip1xAVX512(SB), NOSPLIT, $0-32
+TEXT ·strip4xAVX512(SB), NOSPLIT, $0-32
 	MOVQ dst+0(FP), AX
 	MOVQ b+8(FP), CX
 	MOVQ list+16(FP), DX
@@ -16090,20 +16306,98 @@ row836:
 	TESTL   DI, DI
 	JEQ     done838
 	VMOVUPS (SI), Z0
+	VMOVUPS 64(SI), Z1
+	VMOVUPS 128(SI), Z2
+	VMOVUPS 192(SI), Z3
 
 term837:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Z4
+	VFMADD231PS  (R8), Z4, Z0
+	VFMADD231PS  64(R8), Z4, Z1
+	VFMADD231PS  128(R8), Z4, Z2
+	VFMADD231PS  192(R8), Z4, Z3
+	DECL         DI
+	JNZ          term837
+	VMOVUPS      Z0, (SI)
+	VMOVUPS      Z1, 64(SI)
+	VMOVUPS      Z2, 128(SI)
+	VMOVUPS      Z3, 192(SI)
+
+done838:
+	DECQ BX
+	JNZ  row836
+	VZEROUPPER
+	RET
+
+// func strip2xAVX512(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, AVX512F
+TEXT ·strip2xAVX512(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row839:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done841
+	VMOVUPS (SI), Z0
+	VMOVUPS 64(SI), Z1
+
+term840:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Z2
+	VFMADD231PS  (R8), Z2, Z0
+	VFMADD231PS  64(R8), Z2, Z1
+	DECL         DI
+	JNZ          term840
+	VMOVUPS      Z0, (SI)
+	VMOVUPS      Z1, 64(SI)
+
+done841:
+	DECQ BX
+	JNZ  row839
+	VZEROUPPER
+	RET
+
+// func strip1xAVX512(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, AVX512F
+TEXT ·strip1xAVX512(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row842:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done844
+	VMOVUPS (SI), Z0
+
+term843:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Z1
 	VFMADD231PS  (R8), Z1, Z0
 	DECL         DI
-	JNZ          term837
+	JNZ          term843
 	VMOVUPS      Z0, (SI)
 
-done838:
+done844:
 	DECQ BX
-	JNZ  row836
+	JNZ  row842
 	VZEROUPPER
 	RET
 
@@ -16118,12 +16412,12 @@ TEXT ·quantiseRowAVX512(SB), NOSPLIT, $0-52
 	VBROADCASTSS word7fffffffAVX512<>+0(SB), Z1
 	XORQ         BX, BX
 
-loop839:
+loop845:
 	VPANDD        (CX)(BX*4), Z1, Z2
 	VPMAXSD       Z2, Z0, Z0
 	ADDQ          $+16, BX
 	CMPQ          BX, DX
-	JLT           loop839
+	JLT           loop845
 	VPANDD        (CX)(DX*4), Z1, Z2
 	VPMAXSD       Z2, Z0, Z0
 	VEXTRACTF64X4 $0x01, Z0, Y1
@@ -16141,13 +16435,13 @@ loop839:
 	VBROADCASTSS  X1, Z1
 	XORQ          BX, BX
 
-loop840:
+loop846:
 	VMULPS    (CX)(BX*4), Z1, Z2
 	VCVTPS2DQ Z2, Z2
 	VPMOVSDB  Z2, (AX)(BX*1)
 	ADDQ      $+16, BX
 	CMPQ      BX, DX
-	JLT       loop840
+	JLT       loop846
 	VMULPS    (CX)(DX*4), Z1, Z2
 	VCVTPS2DQ Z2, Z2
 	VPMOVSDB  Z2, (AX)(DX*1)
