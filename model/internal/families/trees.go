@@ -253,16 +253,15 @@ func (b boostedTrees) ContributeFrom(
 }
 
 func (b boostedTrees) Predictor(params []float32) family.Predictor {
-	return treesPredictor{b.Ensemble, params}
+	return treesPredictor{b.NewPredictor(params), b.Ensemble, params}
 }
 
 // treesPredictor implements family.Incremental for boosted trees.
 type treesPredictor struct {
+	*trees.Predictor
 	trees  *trees.Ensemble
 	params []float32
 }
-
-func (s treesPredictor) Predict(x, out []float32) { s.trees.Predict(s.params, x, out) }
 
 func (s treesPredictor) WithCache(cache *family.Cache) family.Predictor {
 	known, ok := family.LoadCache(cache).(*trees.Predictions)

@@ -14,6 +14,10 @@ type Predictions struct {
 	seed     maphash.Seed
 	batches  []cachedChunk
 	next     int // index of the next batch in the current pass
+
+	// The batches of a pass usually lack the same trees, and share the plan for them.
+	plan       *batchPlan
+	planDigest uint64 // the digest of the model that the plan is from
 }
 
 // NewPredictions returns a Predictions with an empty cache.
@@ -41,11 +45,16 @@ func (p *Predictions) Predict(params, x, out []float32) {
 	if c.content != content || len(c.outputs) != len(out) || c.isStale(m, p.seed) {
 		*c = cachedChunk{content, scoreCache{outputs: make([]float32, len(out))}}
 	}
-	m.addTrees(c.trees, x, c.outputs)
+	first := c.trees
 	for ; c.trees < m.numFinished(); c.trees++ {
 		c.setWords = max(c.setWords, m.setsEnd(c.trees))
 	}
 	c.digest = c.digestOf(m, p.seed)
+	if p.plan == nil || p.plan.first != first || p.planDigest != c.digest {
+		p.plan = m.planBatches(first)
+		p.planDigest = c.digest
+	}
+	m.addTrees(p.plan, x, c.outputs)
 	copy(out, c.outputs)
 	m.fromRelative(x, out)
 }
