@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
@@ -130,8 +131,21 @@ func (b *Batch) SetKeys(seen EqualLines, bound Key) {
 		b.Rows[kept] = row
 		kept++
 	}
-	if kept < len(b.Rows) { // a queue must not hold on to the others
-		b.Entries = append([]Entry(nil), b.Entries[:kept]...)
-		b.Rows = append([]schemas.Row(nil), b.Rows[:kept]...)
+	removed := len(b.Rows) - kept
+	b.Entries, b.Rows = b.Entries[:kept], b.Rows[:kept]
+	if removed > kept { // a queue must not hold on to much more memory than it counts
+		b.detach()
+	}
+}
+
+// detach copies the entries and rows, which may share their memory with removed ones.
+func (b *Batch) detach() {
+	b.Entries = append([]Entry(nil), b.Entries...)
+	b.Rows = append([]schemas.Row(nil), b.Rows...)
+	for i := range b.Entries {
+		b.Rows[i] = slices.Clone(b.Rows[i])
+		for _, list := range b.Entries[i].lists() {
+			*list = slices.Clone(*list)
+		}
 	}
 }

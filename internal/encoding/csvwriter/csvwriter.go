@@ -3,15 +3,21 @@
 package csvwriter
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/csv"
 	"io"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Writer is a buffered CSV writer.
 type Writer struct {
-	csv      *csv.Writer
+	buffer   *bufio.Writer
+	csv      *csv.Writer // shares the buffer, and writes the rows that need quotes
 	verbatim bool
 	cells    []string
+	line     []byte
 }
 
 // New returns a writer of comma-separated output. It puts an apostrophe before each cell that a
@@ -20,17 +26,26 @@ func New(w io.Writer) *Writer { return NewSeparated(w, ',') }
 
 // NewSeparated is like New, with another separator.
 func NewSeparated(w io.Writer, separator rune) *Writer {
-	out := csv.NewWriter(w)
+	buffer := bufio.NewWriter(w)
+	out := csv.NewWriter(buffer)
 	out.Comma = separator
-	return &Writer{csv: out}
+	return &Writer{buffer: buffer, csv: out}
 }
 
 // Verbatim returns a writer that changes no cell. It is only for rows that choir itself reads
 // again, in which an apostrophe would change the value.
-func Verbatim(w io.Writer) *Writer { return &Writer{csv: csv.NewWriter(w), verbatim: true} }
+func Verbatim(w io.Writer) *Writer {
+	out := New(w)
+	out.verbatim = true
+	return out
+}
 
 // Write writes one row. It neither changes nor retains the slice.
 func (w *Writer) Write(row []string) error {
+	if w.joinPlain(row) {
+		_, err := w.buffer.Write(w.line)
+		return err
+	}
 	if w.verbatim {
 		return w.csv.Write(row)
 	}
@@ -42,6 +57,35 @@ func (w *Writer) Write(row []string) error {
 		w.cells = append(w.cells, cell)
 	}
 	return w.csv.Write(w.cells)
+}
+
+// joinPlain puts a row into w.line, and reports whether its cells can stay as they are. Searching
+// the whole line for special characters is several times faster than searching each cell.
+func (w *Writer) joinPlain(row []string) bool {
+	if len(row) < 2 || w.csv.Comma >= utf8.RuneSelf {
+		return false
+	}
+	line, separator := w.line[:0], byte(w.csv.Comma)
+	for _, cell := range row {
+		// All characters that matter at the start of a cell lie outside these ranges.
+		ordinary := cell == "" || cell[0] >= '0' && cell[0] <= '9' ||
+			cell[0]|0x20 >= 'a' && cell[0]|0x20 <= 'z'
+		if !ordinary && hasSpecialStart(cell) {
+			return false
+		}
+		line = append(append(line, cell...), separator)
+	}
+	w.line = line
+	plain := bytes.Count(line, []byte{separator}) == len(row) && bytes.IndexByte(line, '"') < 0 &&
+		bytes.IndexByte(line, '\n') < 0 && bytes.IndexByte(line, '\r') < 0
+	line[len(line)-1] = '\n'
+	return plain
+}
+
+// hasSpecialStart reports whether a cell needs an apostrophe or quotes because of how it begins.
+func hasSpecialStart(cell string) bool {
+	first, _ := utf8.DecodeRuneInString(cell)
+	return unicode.IsSpace(first) || cell == `\.` || isFormula(cell)
 }
 
 // WriteAll writes the rows and flushes them.

@@ -41,3 +41,22 @@ func TestNumbersAndWordsStay(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsAreQuotedAsByTheStandardLibrary(t *testing.T) {
+	cells := []string{"", "a", "7", "a b", " a", "\u00a0a", "é", "a,b", "a;b", "a\tb", `a"`, "a\n",
+		"a\r", `\.`, `\.a`, "-3", "a§"}
+	for _, separator := range ",;\t§" {
+		var got, want strings.Builder
+		own, standard := NewSeparated(&got, separator), csv.NewWriter(&want)
+		standard.Comma = separator
+		var rows [][]string
+		for _, a := range cells {
+			for _, b := range cells {
+				rows = append(rows, []string{a}, []string{a, b})
+			}
+		}
+		if own.WriteAll(rows) != nil || standard.WriteAll(rows) != nil || got.String() != want.String() {
+			t.Errorf("separator %q: the output differs", separator)
+		}
+	}
+}

@@ -1,7 +1,9 @@
 package scorecard
 
 import (
+	"iter"
 	"math"
+	"slices"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/kernel"
@@ -45,19 +47,37 @@ func (s Scorer) Logit(p float64) float32 {
 
 // Answer converts one row's outputs to a number, the probability of true, or that of each class.
 // Unlike outputs, answers mean the same in every release.
-func (s Scorer) Answer(outputs []float32) []float64 {
-	switch s.kind() {
-	case schemas.Numeric:
-		return []float64{s.Stats.Value(outputs[0])}
-	case schemas.Boolean:
-		return []float64{model.Probability(outputs[0])}
-	}
-	shares, answer := make([]float32, len(outputs)), make([]float64, len(outputs))
-	kernel.Softmax(shares, outputs)
-	for class, share := range shares {
-		if share >= minProbability { // zeros take less space
-			answer[class] = float64(share)
+func (s Scorer) Answer(outputs []float32) []float64 { return s.appendAnswer(nil, s.kind(), outputs) }
+
+// Answers yields the index and the Answer of each row of outputs. The answers share one allocation.
+func (s Scorer) Answers(outputs []float32) iter.Seq2[int, []float64] {
+	return func(yield func(int, []float64) bool) {
+		kind, room := s.kind(), make([]float64, 0, len(outputs))
+		for i := range len(outputs) / s.Outputs {
+			answer := s.appendAnswer(room, kind, outputs[i*s.Outputs:][:s.Outputs])
+			room = answer[len(answer):]
+			if !yield(i, slices.Clip(answer)) {
+				return
+			}
 		}
+	}
+}
+
+func (s Scorer) appendAnswer(answer []float64, kind schemas.Kind, outputs []float32) []float64 {
+	switch kind {
+	case schemas.Numeric:
+		return append(answer, s.Stats.Value(outputs[0]))
+	case schemas.Boolean:
+		return append(answer, model.Probability(outputs[0]))
+	}
+	shares := make([]float32, len(outputs))
+	kernel.Softmax(shares, outputs)
+	answer = slices.Grow(answer, len(shares))
+	for _, share := range shares {
+		if !(share >= minProbability) { // zeros take less space
+			share = 0
+		}
+		answer = append(answer, float64(share))
 	}
 	return answer
 }

@@ -42,14 +42,15 @@ func (c *column) bin(v float32) uint8 {
 	if v != v {
 		return 0
 	}
-	n, rest := 0, len(c.Values) // binary search: n counts the values <= v
-	for rest > 0 {
-		half := rest / 2
-		if c.Values[n+half] <= v {
-			n, rest = n+half+1, rest-half-1
-		} else {
-			rest = half
+	// n counts the values <= v. The binary search has no branch that depends on v, because the
+	// processor could not predict it.
+	n := 0
+	for rest := len(c.Values); rest > 0; rest /= 2 {
+		passed := 0
+		if c.Values[n+rest/2] <= v {
+			passed = 1
 		}
+		n += (rest - rest/2) & -passed
 	}
 	switch {
 	case c.Ordered:

@@ -199,10 +199,15 @@ func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schema
 		return nil
 	}
 	extended := m.extendedToStore.between(p.extended, own)
-	for i, row := range p.rows {
-		row = terms.Convert(row)
+	width := own.Values()
+	rows = slices.Grow(rows, len(p.rows))
+	values, parsed := make(schemas.Row, width*len(p.rows)), make(schemas.Row, width)
+	for i, inputs := range p.rows {
+		row := values[i*width:][:width:width]
+		terms.Into(row, inputs)
 		if extended != nil {
-			for k, x := range extended.Convert(p.extendedRows[i]) {
+			extended.Into(parsed, p.extendedRows[i])
+			for k, x := range parsed {
 				// Prefer the value that was parsed with the extended schema, unless it is missing.
 				// A missing value must not overwrite a timestamp that the server added during the
 				// first parse.

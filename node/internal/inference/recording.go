@@ -37,8 +37,10 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 	}
 	b := predictionlog.Batch{Model: m.model.Name, Release: m.version, Schema: m.model.Schema,
 		Table: cmp.Or(grown, table.Schema()), Entries: make([]predictionlog.Entry, len(p.rows))}
+	inputs := slices.Concat(p.rows...)
 	for i, row := range p.rows {
-		b.Entries[i] = predictionlog.Entry{At: p.at.Unix(), Inputs: slices.Clone(row)}
+		b.Entries[i].At = p.at.Unix()
+		b.Entries[i].Inputs, inputs = inputs[:len(row):len(row)], inputs[len(row):]
 	}
 	if b.Schema.Problem() == schemas.Totals {
 		m.historyFeatures.recordTotals(&b)
@@ -150,15 +152,15 @@ func (r *recording) adjust(outputs []float32, personal func(outputs []float32)) 
 	if r.answered == len(r.Entries) {
 		r.inputs = nil // the recorder's queue keeps r alive
 	}
-	for i := range entries {
-		entries[i].Shared = r.scorer.Answer(shared[i*width:][:width])
+	for i, answer := range r.scorer.Answers(shared) {
+		entries[i].Shared = answer
 	}
 	if personal == nil {
 		return
 	}
 	personal(outputs)
-	for i := range entries {
-		entries[i].Personal = r.scorer.Answer(outputs[i*width:][:width])
+	for i, answer := range r.scorer.Answers(outputs) {
+		entries[i].Personal = answer
 	}
 }
 

@@ -57,6 +57,7 @@ func (t *csvFormat) Append(
 		cells = append(cells, row.Error)
 		t.writeRow(cells)
 	}
+	t.out.Flush()
 	text := t.text.Bytes()
 	if e := charset.Get(layout.Encoding); e != nil && !t.forceUTF8 {
 		// The conversion cannot fail, because characters that the encoding lacks are replaced.
@@ -107,10 +108,12 @@ func (t *csvFormat) columns(o task.Tensor) (all []string) {
 // writeRow writes the cells as one line.
 func (t *csvFormat) writeRow(cells []string) {
 	_ = t.out.Write(cells) // writing to a buffer cannot fail
-	t.out.Flush()
 	// The CRLF mode of encoding/csv would also change the line breaks inside of cells.
-	t.text.Truncate(t.text.Len() - 1)
-	t.endLine()
+	if t.layout.CRLF {
+		t.out.Flush()
+		t.text.Truncate(t.text.Len() - 1)
+		t.endLine()
+	}
 }
 
 func (t *csvFormat) endLine() {

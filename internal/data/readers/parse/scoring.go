@@ -51,10 +51,18 @@ type scoringState struct {
 	unread  []bool // per column, true if the model does not need it
 	history int    // index of the column that holds the row owner's history; -1 if none
 	// `words` is used to match categories regardless of case. It has one map per column. The keys
-	// are the categories and their case-folded forms, and the values are the schema's spellings.
-	words       []map[string]string
+	// are the categories and their case-folded forms.
+	words       []map[string]*listedWord
 	percent     []bool // per column, true if an earlier value had a per cent sign
 	keysChecked bool   // true once the keys of a JSON file have been checked
+}
+
+// listedWord is a category in the schema's spelling. It remembers its value, because finding that
+// takes a search of the column's list.
+type listedWord struct {
+	text   string
+	value  float64
+	parsed bool
 }
 
 // ForScoring returns the parser and schema to use for batch prediction. The release argument is the
@@ -63,7 +71,7 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 	s := *release
 	s.Columns = slices.Clone(s.Columns)
 	sc := &scoringState{Scoring: file, unread: make([]bool, len(s.Columns)), history: -1,
-		words: make([]map[string]string, len(s.Columns)), percent: make([]bool, len(s.Columns))}
+		words: make([]map[string]*listedWord, len(s.Columns)), percent: make([]bool, len(s.Columns))}
 	if schemas.NewHoldings(&s, nil) != nil {
 		sc.history = slices.IndexFunc(s.Columns,
 			func(c schemas.Column) bool { return schemas.Gathered(&c) && c.Of == s.Label })
@@ -93,13 +101,14 @@ func readsTime(s *schemas.Schema) bool { return schemas.HasParts(s) || schemas.H
 
 // foldedIndex maps each word and its case-folded form to the word. If two words fold to the same
 // form, the first one wins.
-func foldedIndex(s *schemas.Schema, words []string) map[string]string {
-	all := map[string]string{}
-	for _, word := range slices.Backward(words) {
-		all[schemas.FoldedIn(s, word)] = word
+func foldedIndex(s *schemas.Schema, words []string) map[string]*listedWord {
+	all, listed := map[string]*listedWord{}, make([]listedWord, len(words))
+	for i, word := range slices.Backward(words) {
+		listed[i].text = word
+		all[schemas.FoldedIn(s, word)] = &listed[i]
 	}
-	for _, word := range words {
-		all[word] = word
+	for i, word := range words {
+		all[word] = &listed[i]
 	}
 	return all
 }
@@ -124,18 +133,27 @@ func (sc *scoringState) clear(row schemas.Row, places []int) {
 
 // text parses a normalised text field of column k, using the rules for prediction requests.
 func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float64) error {
+	var word *listedWord
 	if words := sc.words[k]; words != nil && text != "" {
-		word, listed := words[text]
-		if !listed {
+		if word = words[text]; word == nil {
 			word = words[schemas.FoldedIn(s, text)]
 		}
-		text = cmp.Or(word, text)
+	}
+	if word != nil && word.parsed {
+		into[0] = word.value
+		return nil
+	}
+	if word != nil {
+		text = cmp.Or(word.text, text)
 	}
 	c := &s.Columns[k]
 	if schemas.Gathered(c) {
 		return sc.value(s, k, text, into)
 	}
 	err := schemas.FromText(c, text, into)
+	if err == nil && word != nil && word.text != "" {
+		word.value, word.parsed = into[0], true
+	}
 	// If parsing failed, retry with the lenient rules for prediction inputs, which can replace an
 	// unknown value. Invalid UTF-8 remains an error, because it may be a known value in another
 	// encoding.

@@ -53,11 +53,17 @@ func newIdentifierReader(inputs *fieldParser, t *Table) *identifierReader {
 func (r *identifierReader) readFields(texts []string) {
 	clear(r.cells)
 	for k, i := range r.fieldOf {
-		if i >= 0 {
+		switch {
+		case i < 0:
+		case r.inherits == nil: // storing a text in r.cells would allocate
+			r.file.IDs[k] = r.canonicalText(k, texts[i], r.inputs.fileForm)
+		default:
 			r.cells[k] = texts[i]
 		}
 	}
-	r.finishRow()
+	if r.inherits != nil {
+		r.finishRow()
+	}
 }
 
 func (r *identifierReader) readObject(line []byte) {
@@ -99,11 +105,7 @@ func (r *identifierReader) finishRow() {
 
 // canonical returns a cell of column k as text that does not depend on the file's format options.
 func (r *identifierReader) canonical(k int, cell any) string {
-	text := strings.TrimSpace(CellText(cell))
-	if slices.Contains(r.fields.missing, text) || len(text) > maxIdentifierBytes {
-		return ""
-	}
-	r.fields.numbers[k].form = r.inputs.fileForm
+	form := r.inputs.fileForm
 	switch x := cell.(type) {
 	case []any, map[string]any:
 		return ""
@@ -111,8 +113,18 @@ func (r *identifierReader) canonical(k int, cell any) string {
 		if jsonvalue.IsInexactInteger(x) && r.schema.Columns[k].Kind != schemas.Time {
 			return ""
 		}
-		r.fields.numbers[k].form = ""
+		form = ""
 	}
+	return r.canonicalText(k, CellText(cell), form)
+}
+
+// canonicalText is canonical for a text whose numbers are written in the given form.
+func (r *identifierReader) canonicalText(k int, text, form string) string {
+	text = strings.TrimSpace(text)
+	if slices.Contains(r.fields.missing, text) || len(text) > maxIdentifierBytes {
+		return ""
+	}
+	r.fields.numbers[k].form = form
 	text, err := r.fields.normalize(r.schema, k, text)
 	if err != nil || !utf8.ValidString(text) {
 		return ""

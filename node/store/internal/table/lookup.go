@@ -2,7 +2,6 @@ package table
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -45,12 +44,19 @@ func (v View) EachLine(
 	layout *records.Layout, rows []schemas.Row,
 	do func(record records.Record, block *engine.Rows, i int) error,
 ) error {
-	wanted := map[records.Record]bool{}
+	wanted := make([]records.Record, 0, len(rows))
+	var orders []schemas.Row
 	for _, row := range rows {
-		if record := layout.Of(row); record.Kind.HasID() {
-			wanted[record] = true
+		record := layout.Of(row)
+		if record.Kind.HasID() {
+			wanted = append(wanted, record)
+		}
+		if record.Kind == records.Order {
+			orders = append(orders, row)
 		}
 	}
+	slices.SortFunc(wanted, compareRecords)
+	wanted = slices.Compact(wanted)
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -58,7 +64,7 @@ func (v View) EachLine(
 	if err != nil {
 		return err
 	}
-	mayHaveOrders := periodOfOrders(layout, rows)
+	mayHaveOrders := periodOfOrders(layout, orders)
 	stored := records.NewLayout(v.State.Schema)
 	var block engine.Rows
 	for _, b := range v.State.Blocks {
@@ -70,7 +76,8 @@ func (v View) EachLine(
 		}
 		for i := range block.Len() {
 			record := stored.Of(block.Row(i))
-			if !wanted[record] || block.Meta[i].Hidden&HiddenErased != 0 {
+			_, isWanted := slices.BinarySearchFunc(wanted, record, compareRecords)
+			if !isWanted || block.Meta[i].Hidden&HiddenErased != 0 {
 				continue
 			}
 			if err := do(record, &block, i); err != nil {
@@ -81,8 +88,8 @@ func (v View) EachLine(
 	return nil
 }
 
-// placesOfKeys returns the blocks that the key index gives for the records that have a key.
-func (v View) placesOfKeys(wanted map[records.Record]bool) (map[uint64]bool, error) {
+// placesOfKeys returns the blocks that the key index gives for the sorted records that have a key.
+func (v View) placesOfKeys(wanted []records.Record) (map[uint64]bool, error) {
 	places := map[uint64]bool{}
 	if !v.State.Schema.Keyed() {
 		return places, nil
@@ -97,13 +104,15 @@ func (v View) placesOfKeys(wanted map[records.Record]bool) (map[uint64]bool, err
 	}
 	meeting := sources.Meeting(records.Loose)
 	// In order, each page of the index is read once.
-	for _, record := range sortedRecords(wanted) {
+	for _, record := range wanted {
 		for i := 0; record.Kind == records.Key && i < len(meeting); i++ {
 			e, found, err := index.Find(IndexKey(KeyOf(record), meeting[i]))
 			if err != nil {
 				return nil, withRepairHint(err)
 			}
-			places[e.Place] = places[e.Place] || found
+			if found {
+				places[e.Place] = true
+			}
 		}
 	}
 	return places, nil
@@ -112,25 +121,24 @@ func (v View) placesOfKeys(wanted map[records.Record]bool) (map[uint64]bool, err
 // KeyOf returns the key of a record of the kind records.Key.
 func KeyOf(r records.Record) keyindex.Key { return keyindex.Key{High: r.High, Low: r.Low} }
 
-func sortedRecords(set map[records.Record]bool) []records.Record {
-	return slices.SortedFunc(maps.Keys(set),
-		func(a, b records.Record) int { return cmp.Compare(a.High, b.High) })
+func compareRecords(a, b records.Record) int {
+	if a.High != b.High {
+		return cmp.Compare(a.High, b.High)
+	}
+	return cmp.Or(cmp.Compare(a.Low, b.Low), cmp.Compare(a.Kind, b.Kind))
 }
 
-// periodOfOrders returns a test for the blocks that may hold the orders of the given rows.
+// periodOfOrders returns a test for the blocks that may hold the orders of the given lines.
 func periodOfOrders(layout *records.Layout, rows []schemas.Row) func(engine.TimeRange) bool {
 	const day = records.LongestDay
 	first := math.Inf(1)
 	last := math.Inf(-1)
 	undated := false
 	for _, row := range rows {
-		at, dated := layout.Time(row)
-		switch {
-		case layout.Of(row).Kind != records.Order:
-		case dated:
+		if at, dated := layout.Time(row); dated {
 			first = min(first, at-day)
 			last = max(last, at+day)
-		default:
+		} else {
 			undated = true
 		}
 	}

@@ -95,7 +95,8 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 	header := b.Header.Encode()
 	id := w.tx.table.loggedSchema.Get(b.Schema,
 		func() string { return predictionlog.SchemaID(b.Schema) })
-	for _, r := range all {
+	for i := range all {
+		r := &all[i]
 		switch {
 		case r.final:
 			w.counts.Known++
@@ -138,12 +139,12 @@ func (w *logWriter) setIdentity(h *predictionlog.Header, r *request) {
 
 // requestsOf returns the predictions that may be logged. Forecasts of totals bring their own keys,
 // and belong to no row or customer.
-func (w *logWriter) requestsOf(b *predictionlog.Batch, asOf *engine.Snapshot) ([]*request, error) {
-	var all []*request
+func (w *logWriter) requestsOf(b *predictionlog.Batch, asOf *engine.Snapshot) ([]request, error) {
+	var all []request
 	if b.Schema.Problem() == schemas.Totals {
 		for i := range b.Entries {
 			if e := &b.Entries[i]; e.Key != 0 {
-				all = append(all, &request{Entry: e, row: w.tx.Shape().Blank})
+				all = append(all, request{Entry: e, row: w.tx.Shape().Blank})
 			}
 		}
 		return all, nil
@@ -153,12 +154,18 @@ func (w *logWriter) requestsOf(b *predictionlog.Batch, asOf *engine.Snapshot) ([
 }
 
 // newRequests returns the requests whose keys the log wants.
-func (w *logWriter) newRequests(b *predictionlog.Batch) (all []*request) {
+func (w *logWriter) newRequests(b *predictionlog.Batch) []request {
 	own := w.tx.Schema()
 	if !filesAlike(own, b.Table) {
 		return nil
 	}
 	filing := predictionlog.NewFiling(b.Table)
+	// Sorting is several times faster if it need not follow pointers to the entries.
+	type place struct {
+		key   predictionlog.Key
+		index int
+	}
+	wanted := make([]place, 0, len(b.Rows))
 	for i, row := range b.Rows {
 		e := &b.Entries[i]
 		if e.Key == 0 {
@@ -169,17 +176,26 @@ func (w *logWriter) newRequests(b *predictionlog.Batch) (all []*request) {
 			e.Key = filing.LineKey(e.Record, row, 0)
 		}
 		if w.logged.wants(e.Key) {
-			all = append(all, &request{Entry: e, row: row, index: i})
-		}
-	}
-	if b.Table != own && len(all) > 0 {
-		terms := schemas.NewTerms(b.Table, own)
-		for _, r := range all {
-			r.row = terms.Convert(r.row)
+			wanted = append(wanted, place{e.Key, i})
 		}
 	}
 	// Readers that sample the first entries of a period then get a random sample.
-	slices.SortStableFunc(all, func(a, b *request) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(wanted, func(a, b place) int {
+		if a.key != b.key {
+			return cmp.Compare(a.key, b.key)
+		}
+		return a.index - b.index
+	})
+	all := make([]request, len(wanted))
+	for n, p := range wanted {
+		all[n] = request{Entry: &b.Entries[p.index], row: b.Rows[p.index], index: p.index}
+	}
+	if b.Table != own && len(all) > 0 {
+		terms := schemas.NewTerms(b.Table, own)
+		for n := range all {
+			all[n].row = terms.Convert(all[n].row)
+		}
+	}
 	return all
 }
 

@@ -30,18 +30,17 @@ type storedRecord struct {
 
 // matchStoredLines finds the stored line of each request. A request takes a missing owner or time
 // from a record with an id, so that erasure and expiry reach it even if that import is deleted.
-func (w *logWriter) matchStoredLines(view View, b *predictionlog.Batch, all []*request) error {
-	byRecord := map[predictionlog.Key]*storedRecord{}
-	var rows []schemas.Row
-	for _, r := range all {
-		if byRecord[r.Record] == nil {
-			byRecord[r.Record] = &storedRecord{}
-		}
-		byRecord[r.Record].requests = append(byRecord[r.Record].requests, r)
-		rows = append(rows, b.Rows[r.index]) // its key may have values that the table lacks
+func (w *logWriter) matchStoredLines(view View, b *predictionlog.Batch, all []request) error {
+	rows := make([]schemas.Row, len(all))
+	for n, r := range all {
+		rows[n] = b.Rows[r.index] // its key may have values that the table lacks
 	}
+	var byRecord map[predictionlog.Key]*storedRecord // most requests have no stored line
 	filing := predictionlog.NewFiling(view.State.Schema)
 	err := eachLineNear(view, b.Table, rows, func(block *engine.Rows, i int) {
+		if byRecord == nil {
+			byRecord = groupByRecord(all)
+		}
 		record, ok := filing.Of(block.Row(i))
 		if s := byRecord[record]; ok && s != nil {
 			s.lines = append(s.lines,
@@ -58,6 +57,18 @@ func (w *logWriter) matchStoredLines(view View, b *predictionlog.Batch, all []*r
 		}
 	}
 	return nil
+}
+
+func groupByRecord(all []request) map[predictionlog.Key]*storedRecord {
+	byRecord := make(map[predictionlog.Key]*storedRecord, len(all))
+	for n := range all {
+		r := &all[n]
+		if byRecord[r.Record] == nil {
+			byRecord[r.Record] = &storedRecord{}
+		}
+		byRecord[r.Record].requests = append(byRecord[r.Record].requests, r)
+	}
+	return byRecord
 }
 
 func (w *logWriter) matchRecord(b *predictionlog.Batch, s *storedRecord) {

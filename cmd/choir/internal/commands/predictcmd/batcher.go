@@ -50,12 +50,14 @@ type batcher struct {
 	router     *shopRouter
 	maxRows    int // maximum rows per batch
 	batches    chan batch
+	spare      chan batch      // written batches, whose memory the next ones reuse
 	done       <-chan struct{} // closed when the consumer stops reading batches
 	meter      *cli.Meter
 	countsRows bool // true if the progress meter counts rows rather than bytes
 
 	file          readers.Scoring
 	next          batch
+	ids           [][]string // the identifiers of the next batch, parallel to file.Identifiers
 	rows, badRows int
 	firstBad      error
 	pending       []unknownValue // values in the current row that are unknown to the model
@@ -73,13 +75,15 @@ type unknownValue struct {
 
 func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
 	b := &batcher{t: t, path: path, name: filepath.Base(path), schema: s.Schema, router: s.router,
-		maxRows: scoring.MaxBatchRows(s.Schema), batches: make(chan batch, 1)}
+		maxRows: scoring.MaxBatchRows(s.Schema), batches: make(chan batch, 1),
+		spare: make(chan batch, 2)}
 	if path == "-" {
 		b.name = "standard input"
 	}
 	b.file.Spellings = s.Spellings
 	if s.Logs || s.router != nil {
-		b.file.Identifiers, b.next.ids = s.Identifiers, scoring.Identifiers{}
+		b.file.Identifiers = s.Identifiers
+		b.ids = make([][]string, len(s.Identifiers))
 	}
 	if !s.Refuses {
 		b.file.Unknown = func(column, why, taken string) {
@@ -145,8 +149,7 @@ func (b *batcher) addValidRow(ctx context.Context, line int, row schemas.Row) er
 	}
 	b.next.values = append(b.next.values, row)
 	for k, id := range b.file.IDs {
-		name := b.file.Identifiers[k].Name
-		b.next.ids[name] = append(b.next.ids[name], id)
+		b.ids[k] = append(b.ids[k], id)
 	}
 	return b.add("")
 }
@@ -187,8 +190,20 @@ func (b *batcher) add(reason string) error {
 func (b *batcher) send() error {
 	full := b.next
 	full.layout = b.file.Layout
-	b.next = batch{rows: make([]predictionfile.Row, 0, len(full.rows)), ids: scoring.Identifiers{},
-		values: make([]schemas.Row, 0, len(full.rows)), cells: make([]string, 0, len(full.cells))}
+	var old batch
+	select {
+	case old = <-b.spare:
+	default:
+	}
+	b.next = batch{rows: emptied(old.rows, len(full.rows)), cells: emptied(old.cells, len(full.cells)),
+		values: emptied(old.values, len(full.rows))}
+	full.ids = scoring.Identifiers{}
+	for k, texts := range b.ids {
+		if name := b.file.Identifiers[k].Name; len(texts) > 0 {
+			full.ids[name] = texts
+			b.ids[k] = emptied(old.ids[name], len(texts))
+		}
+	}
 	if b.countsRows {
 		b.meter.Count(int64(b.rows), 0, "rows")
 	}
@@ -197,6 +212,20 @@ func (b *batcher) send() error {
 		return nil
 	case <-b.done:
 		return context.Canceled
+	}
+}
+
+// emptied returns a slice with room for n elements, in the memory of `old` if possible.
+func emptied[T any](old []T, n int) []T {
+	clear(old) // the rows of the file must not stay alive
+	return slices.Grow(old[:0], n)
+}
+
+// recycle hands back a batch that is no longer used.
+func (b *batcher) recycle(written batch) {
+	select {
+	case b.spare <- written:
+	default:
 	}
 }
 

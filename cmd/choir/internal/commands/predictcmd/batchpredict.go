@@ -302,6 +302,7 @@ func (o *predictionWriter) writeAll(ctx context.Context, in *batcher) error {
 			return err
 		}
 		held = nil
+		in.recycle(b)
 	}
 	if !in.complete {
 		return nil // the reader returns the error
