@@ -1144,6 +1144,11 @@ func tileNT2x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *floa
 //go:noescape
 func tileNT3x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
 
+// partialDotsAVX2 implements PartialDots for an x that is not empty.
+//
+//go:noescape
+func partialDotsAVX2(sums *[4][4]float64, x []float64, rows []float64, stride int)
+
 // panelTile4AVX2 computes 4 rows of a panel.
 //
 //go:noescape

@@ -13081,6 +13081,42 @@ loop690:
 	VZEROUPPER
 	RET
 
+// func partialDotsAVX2(sums *[4][4]float64, x []float64, rows []float64, stride int)
+// Requires: AVX
+TEXT ·partialDotsAVX2(SB), NOSPLIT, $0-64
+	MOVQ   x_base+8(FP), AX
+	MOVQ   x_len+16(FP), CX
+	MOVQ   rows_base+32(FP), DX
+	MOVQ   stride+56(FP), BX
+	SHLQ   $0x03, BX
+	LEAQ   (BX)(BX*2), SI
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+
+loop691:
+	VMOVUPS (AX), Y4
+	VMULPD  (DX), Y4, Y5
+	VADDPD  Y5, Y0, Y0
+	VMULPD  (DX)(BX*1), Y4, Y5
+	VADDPD  Y5, Y1, Y1
+	VMULPD  (DX)(BX*2), Y4, Y5
+	VADDPD  Y5, Y2, Y2
+	VMULPD  (DX)(SI*1), Y4, Y4
+	VADDPD  Y4, Y3, Y3
+	ADDQ    $+32, AX
+	ADDQ    $+32, DX
+	SUBQ    $+4, CX
+	JGT     loop691
+	MOVQ    sums+0(FP), AX
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS Y3, 96(AX)
+	VZEROUPPER
+	RET
+
 // func panelTile4AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float32, ahead *float32, k int, alpha float32, bias *float32, flags int)
 // Requires: AVX, FMA3, MMX+
 TEXT ·panelTile4AVX2(SB), NOSPLIT, $0-80
@@ -13106,9 +13142,9 @@ TEXT ·panelTile4AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest692
+	JLT        rest693
 
-loop691:
+loop692:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13171,13 +13207,13 @@ loop691:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop691
+	JGE          loop692
 
-rest692:
+rest693:
 	ADDQ $+4, DI
-	JEQ  done694
+	JEQ  done695
 
-tail693:
+tail694:
 	VMOVUPS      (BX), Y8
 	VMOVUPS      32(BX), Y9
 	VBROADCASTSS (AX), Y10
@@ -13195,16 +13231,16 @@ tail693:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail693
+	JNZ          tail694
 
-done694:
+done695:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y8
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd695
+	JEQ          noAdd696
 	VFMADD213PS  (AX), Y8, Y0
 	VFMADD213PS  32(AX), Y8, Y1
 	VFMADD213PS  (AX)(CX*1), Y8, Y2
@@ -13213,11 +13249,11 @@ done694:
 	VFMADD213PS  32(AX)(CX*2), Y8, Y5
 	VFMADD213PS  (AX)(DX*1), Y8, Y6
 	VFMADD213PS  32(AX)(DX*1), Y8, Y7
-	JMP          scaled696
+	JMP          scaled697
 
-noAdd695:
+noAdd696:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled696
+	JEQ    scaled697
 	VMULPS Y8, Y0, Y0
 	VMULPS Y8, Y1, Y1
 	VMULPS Y8, Y2, Y2
@@ -13227,9 +13263,9 @@ noAdd695:
 	VMULPS Y8, Y6, Y6
 	VMULPS Y8, Y7, Y7
 
-scaled696:
+scaled697:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias697
+	JEQ     noBias698
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y8
 	VADDPS  Y8, Y0, Y0
@@ -13242,9 +13278,9 @@ scaled696:
 	VADDPS  Y8, Y5, Y5
 	VADDPS  Y8, Y7, Y7
 
-noBias697:
+noBias698:
 	TESTQ  $0x00000004, BX
-	JEQ    store698
+	JEQ    store699
 	VXORPS Y8, Y8, Y8
 	VMAXPS Y0, Y8, Y0
 	VMAXPS Y1, Y8, Y1
@@ -13255,7 +13291,7 @@ noBias697:
 	VMAXPS Y6, Y8, Y6
 	VMAXPS Y7, Y8, Y7
 
-store698:
+store699:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13295,9 +13331,9 @@ TEXT ·panelTile5AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest700
+	JLT        rest701
 
-loop699:
+loop700:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13372,13 +13408,13 @@ loop699:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop699
+	JGE          loop700
 
-rest700:
+rest701:
 	ADDQ $+4, DI
-	JEQ  done702
+	JEQ  done703
 
-tail701:
+tail702:
 	VMOVUPS      (BX), Y10
 	VMOVUPS      32(BX), Y11
 	VBROADCASTSS (AX), Y12
@@ -13399,16 +13435,16 @@ tail701:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail701
+	JNZ          tail702
 
-done702:
+done703:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y10
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd703
+	JEQ          noAdd704
 	VFMADD213PS  (AX), Y10, Y0
 	VFMADD213PS  32(AX), Y10, Y1
 	VFMADD213PS  (AX)(CX*1), Y10, Y2
@@ -13419,11 +13455,11 @@ done702:
 	VFMADD213PS  32(AX)(DX*1), Y10, Y7
 	VFMADD213PS  (AX)(CX*4), Y10, Y8
 	VFMADD213PS  32(AX)(CX*4), Y10, Y9
-	JMP          scaled704
+	JMP          scaled705
 
-noAdd703:
+noAdd704:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled704
+	JEQ    scaled705
 	VMULPS Y10, Y0, Y0
 	VMULPS Y10, Y1, Y1
 	VMULPS Y10, Y2, Y2
@@ -13435,9 +13471,9 @@ noAdd703:
 	VMULPS Y10, Y8, Y8
 	VMULPS Y10, Y9, Y9
 
-scaled704:
+scaled705:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias705
+	JEQ     noBias706
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y10
 	VADDPS  Y10, Y0, Y0
@@ -13452,9 +13488,9 @@ scaled704:
 	VADDPS  Y10, Y7, Y7
 	VADDPS  Y10, Y9, Y9
 
-noBias705:
+noBias706:
 	TESTQ  $0x00000004, BX
-	JEQ    store706
+	JEQ    store707
 	VXORPS Y10, Y10, Y10
 	VMAXPS Y0, Y10, Y0
 	VMAXPS Y1, Y10, Y1
@@ -13467,7 +13503,7 @@ noBias705:
 	VMAXPS Y8, Y10, Y8
 	VMAXPS Y9, Y10, Y9
 
-store706:
+store707:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13514,9 +13550,9 @@ TEXT ·panelTile6AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), DI
 	MOVQ       k+48(FP), R8
 	SUBQ       $+4, R8
-	JLT        rest708
+	JLT        rest709
 
-loop707:
+loop708:
 	PREFETCHT1   (DI)
 	PREFETCHT1   64(DI)
 	ADDQ         $+128, DI
@@ -13603,13 +13639,13 @@ loop707:
 	ADDQ         $+16, AX
 	ADDQ         $+256, SI
 	SUBQ         $+4, R8
-	JGE          loop707
+	JGE          loop708
 
-rest708:
+rest709:
 	ADDQ $+4, R8
-	JEQ  done710
+	JEQ  done711
 
-tail709:
+tail710:
 	VMOVUPS      (SI), Y12
 	VMOVUPS      32(SI), Y13
 	VBROADCASTSS (AX), Y14
@@ -13633,9 +13669,9 @@ tail709:
 	ADDQ         $+4, AX
 	ADDQ         $+64, SI
 	DECQ         R8
-	JNZ          tail709
+	JNZ          tail710
 
-done710:
+done711:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
@@ -13643,7 +13679,7 @@ done710:
 	MOVQ         flags+72(FP), SI
 	VBROADCASTSS alpha+56(FP), Y12
 	TESTQ        $0x00000001, SI
-	JEQ          noAdd711
+	JEQ          noAdd712
 	VFMADD213PS  (AX), Y12, Y0
 	VFMADD213PS  32(AX), Y12, Y1
 	VFMADD213PS  (AX)(CX*1), Y12, Y2
@@ -13656,11 +13692,11 @@ done710:
 	VFMADD213PS  32(AX)(CX*4), Y12, Y9
 	VFMADD213PS  (AX)(BX*1), Y12, Y10
 	VFMADD213PS  32(AX)(BX*1), Y12, Y11
-	JMP          scaled712
+	JMP          scaled713
 
-noAdd711:
+noAdd712:
 	TESTQ  $0x00000002, SI
-	JEQ    scaled712
+	JEQ    scaled713
 	VMULPS Y12, Y0, Y0
 	VMULPS Y12, Y1, Y1
 	VMULPS Y12, Y2, Y2
@@ -13674,9 +13710,9 @@ noAdd711:
 	VMULPS Y12, Y10, Y10
 	VMULPS Y12, Y11, Y11
 
-scaled712:
+scaled713:
 	TESTQ   $0x00000008, SI
-	JEQ     noBias713
+	JEQ     noBias714
 	MOVQ    bias+64(FP), DI
 	VMOVUPS (DI), Y12
 	VADDPS  Y12, Y0, Y0
@@ -13693,9 +13729,9 @@ scaled712:
 	VADDPS  Y12, Y9, Y9
 	VADDPS  Y12, Y11, Y11
 
-noBias713:
+noBias714:
 	TESTQ  $0x00000004, SI
-	JEQ    store714
+	JEQ    store715
 	VXORPS Y12, Y12, Y12
 	VMAXPS Y0, Y12, Y0
 	VMAXPS Y1, Y12, Y1
@@ -13710,7 +13746,7 @@ noBias713:
 	VMAXPS Y10, Y12, Y10
 	VMAXPS Y11, Y12, Y11
 
-store714:
+store715:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13740,9 +13776,9 @@ TEXT ·lstmGradAVX2(SB), NOSPLIT, $0-192
 	MOVQ         dc_base+168(FP), R9
 	MOVQ         in_len+8(FP), R10
 	SUBQ         $+8, R10
-	JLT          rest716
+	JLT          rest717
 
-loop715:
+loop716:
 	VMOVUPS      (CX), Y1
 	VMOVUPS      (SI), Y2
 	VMOVUPS      (R8), Y3
@@ -13787,13 +13823,13 @@ loop715:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGE          loop715
+	JGE          loop716
 
-rest716:
+rest717:
 	ADDQ $+8, R10
-	JLE  done718
+	JLE  done719
 
-tail717:
+tail718:
 	XORQ         R12, R12
 	MOVQ         $+8, R11
 	SUBQ         R10, R11
@@ -13844,9 +13880,9 @@ tail717:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGT          tail717
+	JGT          tail718
 
-done718:
+done719:
 	VZEROUPPER
 	RET
 
@@ -13861,12 +13897,12 @@ TEXT ·quantiseRowAVX2(SB), NOSPLIT, $0-52
 	VBROADCASTSS word7fffffffAVX2<>+0(SB), Y1
 	XORQ         BX, BX
 
-loop719:
+loop720:
 	VPAND        (CX)(BX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop719
+	JLT          loop720
 	VPAND        (CX)(DX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	VEXTRACTF128 $0x01, Y0, X1
@@ -13882,7 +13918,7 @@ loop719:
 	VBROADCASTSS X1, Y1
 	XORQ         BX, BX
 
-loop720:
+loop721:
 	VMULPS       (CX)(BX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X3
@@ -13891,7 +13927,7 @@ loop720:
 	VMOVQ        X2, (AX)(BX*1)
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop720
+	JLT          loop721
 	VMULPS       (CX)(DX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X1
@@ -13913,14 +13949,14 @@ TEXT ·rowInt8AVX2(SB), NOSPLIT, $0-72
 	ADDQ         DX, BX
 	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
 
-whole721:
+whole722:
 	CMPQ   CX, $+16
-	JLT    fewer722
+	JLT    fewer723
 	MOVQ   DX, DI
 	VXORPS Y1, Y1, Y1
 	VXORPS Y2, Y2, Y2
 
-loop723:
+loop724:
 	VMOVUPS      64(SI), Y3
 	VMOVUPS      96(SI), Y4
 	VPBROADCASTD (DI), Y5
@@ -13936,24 +13972,24 @@ loop723:
 	ADDQ         $0x40, SI
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop723
+	JNE          loop724
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	VMOVUPS      Y2, (AX)
 	ADDQ         $+32, AX
 	LEAQ         64(SI), SI
 	SUBQ         $+16, CX
-	JMP          whole721
+	JMP          whole722
 
-fewer722:
-whole724:
+fewer723:
+whole725:
 	CMPQ   CX, $+8
-	JLT    fewer725
+	JLT    fewer726
 	MOVQ   DX, DI
 	MOVQ   SI, R8
 	VXORPS Y1, Y1, Y1
 
-loop726:
+loop727:
 	VMOVUPS      64(R8), Y2
 	VPBROADCASTD (DI), Y3
 	VPABSB       Y3, Y4
@@ -13964,16 +14000,16 @@ loop726:
 	ADDQ         $0x40, R8
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop726
+	JNE          loop727
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 	SUBQ         $+8, CX
-	JMP          whole724
+	JMP          whole725
 
-fewer725:
+fewer726:
 	TESTQ   CX, CX
-	JEQ     done727
+	JEQ     done728
 	XORQ    R8, R8
 	MOVQ    $+8, DI
 	SUBQ    CX, DI
@@ -13984,7 +14020,7 @@ fewer725:
 	MOVQ    SI, DX
 	VXORPS  Y2, Y2, Y2
 
-loop728:
+loop729:
 	VMOVUPS      64(DX), Y3
 	VPBROADCASTD (CX), Y4
 	VPABSB       Y4, Y5
@@ -13995,11 +14031,11 @@ loop728:
 	ADDQ         $0x40, DX
 	ADDQ         $0x04, CX
 	CMPQ         CX, BX
-	JNE          loop728
+	JNE          loop729
 	VMASKMOVPS   Y2, Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 
-done727:
+done728:
 	VZEROUPPER
 	RET

@@ -31,8 +31,8 @@
 // last bits depend on the processor; it is used for losses but never for gradients.
 //
 // Integer results are identical everywhere. This covers conversions to and from fixed point, int8
-// products, sorted columns, dot products and scaled sums. AddScaledDouble is also identical
-// everywhere, because it rounds after each operation.
+// products, sorted columns, dot products and scaled sums. AddScaledDouble and PartialDots are also
+// identical everywhere, because they round after each operation.
 //
 // Federated training does not require identical floating-point results. Rounding differences
 // between nodes are harmless, since nodes train on different rows anyway. Only the sum of updates
@@ -72,6 +72,8 @@ type path struct {
 	sum    func(x []float32) float32
 	maxAbs func(x []float32) float32
 	max    func(x []float32) float32
+
+	partialDots func(sums *[4][4]float64, x, rows []float64, stride int)
 
 	move      func(dst, src Grid, rows, cols, n int, add bool)
 	maxPool   func(dst, src []float32, p Pool)

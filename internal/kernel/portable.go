@@ -49,6 +49,7 @@ var portable = &path{
 	rescale:         rescaleGo,
 	exchange:        exchangeGo,
 	addRows:         addRowsGo,
+	partialDots:     partialDotsGo,
 	addDots:         addDotsGo,
 	addScaled:       addScaledGo,
 	addScaledDouble: addScaledDoubleGo,

@@ -44,6 +44,7 @@ func main() {
 		g.peak()
 		g.strips()
 		g.tilesNT()
+		g.partialDots()
 		g.panelTiles()
 		g.lstmGrad()
 		g.quantiseRow()
