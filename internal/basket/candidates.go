@@ -49,17 +49,19 @@ func (c *candidates) find(item int32) *candidate {
 	return &c.list[at-1]
 }
 
-// add adds the entry of an item that has none.
-func (c *candidates) add(entry candidate) *candidate {
-	c.list = append(c.list, entry)
+// add adds an empty entry for an item that has none.
+func (c *candidates) add(item int32) *candidate {
+	c.list = append(c.list, candidate{})
 	at := int32(len(c.list))
 	switch {
-	case entry.item < catalogueIDs:
-		c.ofLog[entry.item] = at
+	case item < catalogueIDs:
+		c.ofLog[item] = at
 	case c.ofCatalogue == nil:
-		c.ofCatalogue = map[int32]int32{entry.item: at}
+		c.ofCatalogue = map[int32]int32{item: at}
 	default:
-		c.ofCatalogue[entry.item] = at
+		c.ofCatalogue[item] = at
 	}
-	return &c.list[at-1]
+	entry := &c.list[at-1]
+	entry.item = item
+	return entry
 }

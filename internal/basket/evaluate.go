@@ -35,12 +35,20 @@ func (o Outcome) Loss() float64 { return 1 - (o.Served+o.ServedNew)/2 }
 
 // Validate evaluates the model on the log's held-out baskets, oldest first. The weights for each
 // basket are chosen on the baskets of other customers.
-func (r *Recommender) Validate() (outcomes []Outcome) {
+func (r *Recommender) Validate() []Outcome { return r.validate(false) }
+
+// TuneAndValidate is Tune and Validate, with one replay of the held-out baskets for all choices.
+func (r *Recommender) TuneAndValidate() []Outcome { return r.validate(true) }
+
+func (r *Recommender) validate(tune bool) (outcomes []Outcome) {
 	if r.events != nil {
-		return r.validateEvents()
+		return r.validateEvents(tune)
 	}
 	baskets := r.heldOut()
 	compared := r.compare(baskets)
+	if tune {
+		r.choice = compared.best(-1)
+	}
 	var choices [foldCount]choice
 	for i := range choices {
 		choices[i] = compared.best(i)
@@ -203,12 +211,18 @@ var discounts = [TopK]float64{1, .630930, .5, .430677, .386853, .356207, .333333
 
 // ndcg returns the NDCG of a list that could have found the given number of the target's items.
 func (t *target) ndcg(list []int32, relevant int) float64 {
-	var gain, ideal float64
+	gain := 0.0
 	for rank, item := range list {
 		if t.has[item] {
 			gain += discounts[rank]
 		}
 	}
+	return normalisedGain(gain, relevant)
+}
+
+// normalisedGain divides a list's DCG by that of the best list for so many relevant items.
+func normalisedGain(gain float64, relevant int) float64 {
+	ideal := 0.0
 	for _, discount := range discounts[:min(relevant, TopK)] {
 		ideal += discount
 	}

@@ -208,9 +208,11 @@ func (x *eventLog) load(rows int, fill func()) {
 func (l *Log) visitFor(row schemas.Row, time float64) int32 {
 	x := l.events
 	session, customer := x.places.Visitor(row)
-	byKey, key := &x.sessions, session
+	byKey := &x.sessions
+	key := session
 	if math.IsNaN(session) {
-		byKey, key = &x.loose, customer
+		byKey = &x.loose
+		key = customer
 	}
 	id, known := byKey.find(x.visits, key)
 	if !known || x.visits[id].isOfAnother(customer) {
@@ -219,7 +221,8 @@ func (l *Log) visitFor(row schemas.Row, time float64) int32 {
 			id = x.visitOf(customer, key)
 		}
 		if !known || id == noVisit {
-			id, x.visits = int32(len(x.visits)), append(x.visits, visit{key: key, visitor: key})
+			id = int32(len(x.visits))
+			x.visits = append(x.visits, visit{key: key, visitor: key})
 		}
 		if later {
 			byKey.set(x.visits, id)
@@ -230,7 +233,8 @@ func (l *Log) visitFor(row schemas.Row, time float64) int32 {
 			l.countVisitor(&l.recent, e.item, v.visitor, -1)
 			l.countVisitor(&l.recent, e.item, customer, 1)
 		}
-		v.visitor, v.signedIn = customer, true
+		v.visitor = customer
+		v.signedIn = true
 		x.customers[customer] = append(x.customers[customer], id)
 	}
 	return id

@@ -32,7 +32,8 @@ func (x *eventLog) cases(has func(visitor float64, e event) bool) (cases []event
 		events := x.byVisit.Of(id)
 		order := int32(0)
 		for at := int32(1); at < int32(len(events)); at++ {
-			e, previous := events[at], events[at-1]
+			e := events[at]
+			previous := events[at-1]
 			if !e.purchase || !previous.purchase || secondOf(previous.time) != secondOf(e.time) {
 				order = at
 			}
@@ -58,8 +59,10 @@ func (x *eventLog) selectCases(events selection) (sample []eventCase) {
 	all := x.cases(func(visitor float64, e event) bool { return events.has(visitor, e.time, e.use) })
 	credit := 0
 	for _, c := range all {
-		if credit += min(events.limit, len(all)); credit >= len(all) {
-			credit, sample = credit-len(all), append(sample, c)
+		credit += min(events.limit, len(all))
+		if credit >= len(all) {
+			credit -= len(all)
+			sample = append(sample, c)
 		}
 	}
 	return sample
@@ -130,10 +133,17 @@ func (r *Recommender) examples(held selection) (examples []example) {
 	return examples
 }
 
-// validateEvents is Recommender.Validate for an event log.
-func (r *Recommender) validateEvents() (outcomes []Outcome) {
+func (r *Recommender) tuneEvents(examples []example) {
+	r.fitted = chooseForEvents(examples, -1, slices.Compact([]bool{false, r.Local})...)
+}
+
+// validateEvents is Recommender.validate for an event log.
+func (r *Recommender) validateEvents(tune bool) (outcomes []Outcome) {
 	held := r.heldOut()
 	examples := r.examples(held)
+	if tune {
+		r.tuneEvents(examples)
+	}
 	var choices [foldCount]eventChoice
 	for i := range choices {
 		choices[i] = chooseForEvents(examples, i, r.Local)

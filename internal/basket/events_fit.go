@@ -11,9 +11,26 @@ import (
 // eventWeights holds one number for each signal.
 type eventWeights [signalCount]float32
 
-func (w *eventWeights) dot(s *eventWeights) (sum float32) {
-	for g := range w {
-		sum += w[g] * s[g]
+// signalScore is an element of eventWeights.
+type signalScore struct {
+	signal signal
+	score  float32
+}
+
+// termsOf returns the elements that are not 0.
+func termsOf(s *eventWeights) []signalScore {
+	terms := make([]signalScore, 0, signalCount)
+	for g, score := range s {
+		if score != 0 {
+			terms = append(terms, signalScore{signal(g), score})
+		}
+	}
+	return slices.Clone(terms)
+}
+
+func (w *eventWeights) dot(terms []signalScore) (sum float32) {
+	for _, t := range terms {
+		sum += w[t.signal] * t.score
 	}
 	return sum
 }
@@ -97,20 +114,25 @@ func fitWeights(examples []example, except int, purchase, local bool) eventWeigh
 	)
 	prior := priorWeights(purchase, local)
 	w := prior
+	type sparseExample struct{ chosen, all []signalScore } // most signals are 0
+	var used []sparseExample
+	for i := range examples {
+		if e := &examples[i]; e.purchase == purchase && e.fold != except {
+			used = append(used, sparseExample{termsOf(&e.chosen), termsOf(&e.all)})
+		}
+	}
 	for range iterations {
 		var chosen, all eventWeights
-		for i := range examples {
-			e := &examples[i]
-			if e.purchase != purchase || e.fold == except {
-				continue
-			}
-			score, total := w.dot(&e.chosen), w.dot(&e.all)
+		for _, e := range used {
+			score, total := w.dot(e.chosen), w.dot(e.all)
 			if !(score > 1e-20 && total > 1e-20) { // no signal has the item
 				continue
 			}
-			for g := range w {
-				chosen[g] += e.chosen[g] / score
-				all[g] += max(e.all[g], 0) / total
+			for _, t := range e.chosen {
+				chosen[t.signal] += t.score / score
+			}
+			for _, t := range e.all {
+				all[t.signal] += max(t.score, 0) / total
 			}
 		}
 		for g := range w {

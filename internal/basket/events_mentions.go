@@ -14,7 +14,17 @@ type mention struct {
 	second uint32
 }
 
-func secondOf(time float64) uint32 { return uint32(min(max(time, 0), math.MaxUint32-1)) }
+// secondOf clamps a time. It avoids min and max, which are slow for floats.
+func secondOf(time float64) uint32 {
+	const last = math.MaxUint32 - 1
+	switch {
+	case time >= last:
+		return last
+	case time > 0:
+		return uint32(time)
+	}
+	return 0
+}
 
 // mentions holds numbered lists of mentions. After a call of settle, each is sorted by time.
 type mentions struct {

@@ -21,7 +21,7 @@ func (r *Recommender) Rerank(q Query, candidates []int32) (order []int, shares [
 	candidates = s.assortment.current(candidates)
 	w := *r.prepareEvents(q, local)
 	all := s.example(0, 0).all
-	scale := inverse(float64(w.dot(&all)))
+	scale := inverse(float64(w.dot(termsOf(&all))))
 	if q.Baseline {
 		scale = 0
 	}

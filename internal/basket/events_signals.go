@@ -68,6 +68,7 @@ type eventSignals struct {
 
 	readBy []uint32 // by visit: the last pass that read it
 	pass   uint32
+	read   []mentioned       // of one pass
 	chosen map[int32]support // of the results of one term or word
 }
 
@@ -188,7 +189,7 @@ func (s *eventSignals) voteTwoSteps(item int32) {
 func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight float32) {
 	from := len(s.votes)
 	has := func(e event) bool { return e.item == item }
-	s.eachMention(s.log.byItem.Of(item), visits, has, func(_ float64, events []event, at int) {
+	s.eachMention(s.log.byItem.Of(item), visits, has, func(_ int32, events []event, at int) {
 		for _, step := range [...]int{-1, 1} {
 			d, previous := float32(0), item
 			// The bound on events stops the search in a long run of one item.
@@ -210,7 +211,9 @@ func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight 
 		}
 	})
 	s.scale(from, near, weight, pairShrinkage)
-	s.scale(from, ownAfterLast, weight, 1)
+	if near == ownNearLast {
+		s.scale(from, ownAfterLast, weight, 1)
+	}
 }
 
 // voteSearch votes for what other visitors chose after the words of the visitor's last search.
@@ -252,14 +255,14 @@ func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 	clear(s.chosen)
 	has := func(e event) bool { return e.isSearch() && s.log.terms.has(-e.item, key) }
 	all := s.log.ofWord(key)
-	s.eachMention(all, maxVisitsOfLast, has, func(visitor float64, events []event, at int) {
+	s.eachMention(all, maxVisitsOfLast, has, func(visit int32, events []event, at int) {
 		for rank, e := range events[at+1 : min(at+1+maxChoices, len(events))] {
 			if e.isSearch() {
 				return
 			}
 			s.add(e.item, g, 1/float32(rank+1))
 			visitors := s.chosen[e.item]
-			visitors.add(visitor, 1)
+			visitors.add(s.log.visits[visit].visitor, 1)
 			s.chosen[e.item] = visitors
 		}
 	})
@@ -280,31 +283,45 @@ func (s *eventSignals) known(all []mention) []mention {
 }
 
 // eachMention calls `each` for up to `limit` other visits among some mentions, newest first. It
-// passes the visit's visitor and events, and the position of the last one that `has` selects.
+// passes the visit and its events, and the position of the last one that `has` selects.
 func (s *eventSignals) eachMention(
-	all []mention, limit int, has func(event) bool,
-	each func(visitor float64, events []event, at int),
+	all []mention, limit int, has func(event) bool, each func(visit int32, events []event, at int),
 ) {
-	s.readBy = append(s.readBy, make([]uint32, len(s.log.visits)-len(s.readBy))...)
-	s.pass++
-	known := s.known(all)
-	// One visit may have most of the mentions, so their number is bounded too.
-	for _, m := range slices.Backward(known[max(len(known)-8*limit, 0):]) {
-		if m.visit == s.visit || s.readBy[m.visit] == s.pass {
-			continue
-		}
-		events := s.log.before(m.visit, s.time)
+	for _, m := range s.newestVisits(all, limit) {
+		events := m.events
 		at := sort.Search(len(events), func(i int) bool { return secondOf(events[i].time) > m.second })
 		for at--; at >= 0 && secondOf(events[at].time) == m.second; at-- {
 			if has(events[at]) {
-				each(s.log.visits[m.visit].visitor, events, at)
+				each(m.visit, events, at)
 				break
 			}
 		}
-		if s.readBy[m.visit], limit = s.pass, limit-1; limit == 0 {
-			return
+	}
+}
+
+// mentioned is a mention with the known events of its visit.
+type mentioned struct {
+	mention
+	events []event
+}
+
+// newestVisits returns the newest mention of up to `limit` other visits, newest first. The visits
+// are scattered in memory. This loop does little else, so that its cache misses overlap. The result
+// is valid until the next call.
+func (s *eventSignals) newestVisits(all []mention, limit int) []mentioned {
+	s.readBy = lengthen(s.readBy, len(s.log.visits))
+	s.pass++
+	s.read = s.read[:0]
+	known := s.known(all)
+	// One visit may have most of the mentions, so their number is bounded too.
+	known = known[max(len(known)-8*limit, 0):]
+	for i := len(known) - 1; i >= 0 && len(s.read) < limit; i-- {
+		if m := known[i]; m.visit != s.visit && s.readBy[m.visit] != s.pass {
+			s.readBy[m.visit] = s.pass
+			s.read = append(s.read, mentioned{m, s.log.before(m.visit, s.time)})
 		}
 	}
+	return s.read
 }
 
 // scale turns a signal's votes from a position on into shares of `weight`. It adds `shrinkage` to

@@ -70,12 +70,7 @@ func (m Model) setEventTables(sum []int64) {
 }
 
 // reliable returns a count, or 0 if it is below MinCustomers.
-func reliable(visitors int64) float32 {
-	if visitors < MinCustomers {
-		return 0
-	}
-	return float32(visitors)
-}
+func reliable(visitors int64) float32 { return float32(dropRare(visitors)) }
 
 // rareSteps decodes a sum of sketches, and sorts the result by item.
 func (m Model) rareSteps(sum []int64, rank []int) (steps []step) {

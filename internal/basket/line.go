@@ -114,7 +114,10 @@ func (f *layout) read(row schemas.Row, items *Items) (line, bool) {
 func formBaskets(lines []line) {
 	// An order's lines may have been scanned at different times. Give them all the first one.
 	slices.SortFunc(lines, func(a, b line) int {
-		return cmp.Or(cmp.Compare(a.order, b.order), cmp.Compare(a.time, b.time))
+		if a.order != b.order {
+			return cmp.Compare(a.order, b.order)
+		}
+		return cmp.Compare(a.time, b.time)
 	})
 	for i := 1; i < len(lines); i++ {
 		if lines[i-1].sameOrder(lines[i]) {
@@ -122,8 +125,14 @@ func formBaskets(lines []line) {
 		}
 	}
 	slices.SortFunc(lines, func(a, b line) int {
-		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.item, b.item),
-			cmp.Compare(a.order, b.order), cmp.Compare(a.quantity, b.quantity), cmp.Compare(a.use, b.use))
+		switch { // cmp.Or would compare all fields
+		case a.time != b.time:
+			return cmp.Compare(a.time, b.time)
+		case a.item != b.item:
+			return cmp.Compare(a.item, b.item)
+		}
+		return cmp.Or(cmp.Compare(a.order, b.order), cmp.Compare(a.quantity, b.quantity),
+			cmp.Compare(a.use, b.use))
 	})
 	markPurchases(lines)
 }

@@ -28,16 +28,14 @@ func (r *ranking) offer(item int32, score float32) {
 }
 
 func (r *ranking) accepts(item int32, score float32) bool {
-	return score >= r.floor && (!r.full() && score > excluded || r.beatsLast(item, score))
+	return score > r.floor || score == r.floor && r.displacesLast(item)
 }
 
-func (r *ranking) beatsLast(item int32, score float32) bool {
-	return r.full() && r.beats(item, score, r.k-1)
-}
+// displacesLast reports whether a full ranking prefers an item to its last one, of the same score.
+func (r *ranking) displacesLast(item int32) bool { return r.full() && r.winsTie(item, r.k-1) }
 
-func (r *ranking) beats(item int32, score float32, rank int) bool {
-	return score > r.scores[rank] ||
-		score == r.scores[rank] && r.precedes != nil && r.precedes(item, r.items[rank])
+func (r *ranking) winsTie(item int32, rank int) bool {
+	return r.precedes != nil && r.precedes(item, r.items[rank])
 }
 
 // insert adds an item that the ranking accepts.
@@ -45,11 +43,17 @@ func (r *ranking) insert(item int32, score float32) {
 	if !r.full() {
 		r.items, r.scores = append(r.items, 0), append(r.scores, 0)
 	}
-	at := len(r.items) - 1
-	for ; at > 0 && r.beats(item, score, at-1); at-- {
-		r.items[at], r.scores[at] = r.items[at-1], r.scores[at-1]
+	items := r.items
+	scores := r.scores[:len(items)]
+	at := len(items) - 1
+	for ; at > 0 && score > scores[at-1]; at-- {
+		items[at], scores[at] = items[at-1], scores[at-1]
 	}
-	r.items[at], r.scores[at] = item, score
+	for ; at > 0 && score == scores[at-1] && r.winsTie(item, at-1); at-- {
+		items[at] = items[at-1]
+		scores[at] = score
+	}
+	items[at], scores[at] = item, score
 	if r.full() {
 		r.floor = r.scores[r.k-1]
 	}

@@ -141,3 +141,25 @@ func TestPopularityBaselineIsTheStrongerOne(t *testing.T) {
 		}
 	}
 }
+
+func TestTuneAndValidateEqualsBothCalls(t *testing.T) {
+	for name, l := range map[string]*Log{
+		"purchases": logOf(purchaseSchema(t, 400), shop(1, 100, true)),
+		"events":    eventsOf(eventSchema(t, 200), untidyEvents()),
+	} {
+		m := Fit(l)
+		untuned := NewRecommender(m, l, allowAll)
+		apart := NewRecommender(m, l, allowAll)
+		together := NewRecommender(m, l, allowAll)
+		apart.Tune()
+		if got, want := together.TuneAndValidate(), untuned.Validate(); !slices.Equal(got, want) {
+			t.Errorf("%s: validated as %v, want %v", name, Sum(got), Sum(want))
+		}
+		chosen := func(r *Recommender) []any { return []any{r.choice, r.fitted} }
+		if !reflect.DeepEqual(chosen(together), chosen(apart)) ||
+			reflect.DeepEqual(chosen(untuned), chosen(apart)) {
+			t.Errorf("%s: chose %v, want %v instead of the default %v", name, chosen(together),
+				chosen(apart), chosen(untuned))
+		}
+	}
+}

@@ -24,9 +24,15 @@ func (s *signals) mix(w Weights, local bool) {
 	s.blend = blend{float64(w.Local) * inverse(s.recent.total), w.Shared}
 	s.local = local
 	related := w.Related * s.relatedScale
+	first, released := s.items.first, s.items.released
 	for i := range s.candidates.list {
 		c := &s.candidates.list[i]
-		s.scorePopularity(c)
+		if c.item >= first && c.item < released { // the usual case needs no call
+			c.visible = true
+			c.score = s.blend.of(c.local, c.shared)
+		} else {
+			s.scorePopularity(c)
+		}
 		c.score += related * c.related
 		if c.bought > 0 {
 			c.score = w.withOwn(c.score, c.own, c.bought)
@@ -95,7 +101,9 @@ func (s *signals) eligibleScore(c *candidate) float64 {
 func (s *signals) top(k int) []int32 {
 	s.best.reset(k)
 	for i := range s.candidates.list {
-		s.offer(&s.candidates.list[i])
+		if c := &s.candidates.list[i]; c.score >= s.best.floor { // few need the call
+			s.offer(c)
+		}
 	}
 	q := search{blend: s.blend, below: s.items.released, best: &s.best, found: s.offerNew}
 	if s.local {

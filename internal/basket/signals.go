@@ -38,6 +38,7 @@ type signals struct {
 	candidates   candidates
 	owned        []int32 // the customer's items
 	baskets      int     // the number of the customer's baskets
+	related      related
 	relatedScale float32
 
 	// These are set by mix.
@@ -61,11 +62,13 @@ func (s *signals) begin(on *shelves, filter *catalogue.Filter) {
 // candidate returns an item's entry, and adds one if necessary. The pointer is valid until the next
 // entry is added.
 func (s *signals) candidate(item int32) *candidate {
-	if c := s.candidates.find(item); c != nil {
-		return c
+	c := s.candidates.find(item)
+	if c == nil {
+		c = s.candidates.add(item)
+		c.local = s.recent.weight(item)
+		c.shared = s.model.share(item)
 	}
-	return s.candidates.add(candidate{item: item, local: s.recent.weight(item),
-		shared: s.model.share(item)})
+	return c
 }
 
 // owns reports whether an item is one of the customer's.
@@ -125,48 +128,31 @@ func (s *signals) forNextBasket(local bool) {
 	s.normalise(func(c *candidate) *float32 { return &c.own })
 	for i, item := range s.voters.items {
 		// The square root keeps a weekly staple from drowning out the rest of the history.
-		s.vote(item, float32(math.Sqrt(float64(s.voters.scores[i]))))
+		s.related.vote(&s.model, item, float32(math.Sqrt(float64(s.voters.scores[i]))))
 	}
-	for i := range s.candidates.list {
-		if c := &s.candidates.list[i]; c.related > 0 {
-			// The model reflects the item's share over the whole training period.
-			usual := floor + float64(s.model.customers[c.item])*s.customerScale
-			c.related *= float32(math.Sqrt(demand(c) / usual))
-		}
-	}
+	s.related.drain(func(item int32, sum float32) {
+		c := s.candidate(item)
+		// The model reflects the item's share over the whole training period.
+		usual := floor + float64(s.model.customers[item])*s.customerScale
+		c.related = sum * float32(math.Sqrt(demand(c)/usual))
+	})
 	s.scaleRelated()
 }
 
 // forItems sets the item-to-item signal to the items that go with the given ones.
 func (s *signals) forItems(items []int32) {
 	for _, item := range slices.Compact(slices.Sorted(slices.Values(items))) {
-		s.vote(item, 1)
+		s.related.vote(&s.model, item, 1)
 	}
+	s.related.drain(func(item int32, sum float32) { s.candidate(item).related = sum })
 	s.scaleRelated()
 }
 
-// vote adds an item's neighbours to the item-to-item signal, multiplied by the given weight.
-func (s *signals) vote(item int32, weight float32) {
-	neighbours, weights := s.model.row(item)
-	for k, neighbour := range neighbours {
-		if neighbour == 0 {
-			return
-		}
-		c := s.candidates.find(int32(neighbour)) // unlike s.candidate, this call is inlined
-		if c == nil {
-			c = s.candidate(int32(neighbour))
-		}
-		c.related += weight * weights[k]
-	}
-}
-
-// scaleRelated sets the negative scores of the item-to-item signal to 0, and finds its scale.
+// scaleRelated finds the scale of the item-to-item signal.
 func (s *signals) scaleRelated() {
 	total := 0.0
 	for i := range s.candidates.list {
-		c := &s.candidates.list[i]
-		c.related = max(c.related, 0)
-		total += float64(c.related)
+		total += float64(s.candidates.list[i].related)
 	}
 	s.relatedScale = float32(inverse(total))
 }

@@ -1,5 +1,7 @@
 package basket
 
+import "sort"
+
 // The model must have the same bits on every processor. In this file and in symmetric.go, every
 // product that is added to something is therefore converted explicitly, which forbids fusing the
 // two operations.
@@ -46,7 +48,7 @@ func (m Model) setNeighbours(frequent, rare []int64) {
 	clear(m.weights)
 	clear(m.neighbours)
 	items := m.frequent()
-	counts := pairCounts{frequent, len(items)}
+	counts := newPairCounts(frequent, len(items))
 	rate := counts.chanceRate()
 	precision := counts.precision(rate)
 	excess := func(a, b int32, count int64) float64 {
@@ -82,9 +84,9 @@ func (m Model) link(a, b int32, weight float64) {
 	if !(abs(w) > abs(weights[at])) {
 		return
 	}
-	for ; at > 0 && abs(w) > abs(weights[at-1]); at-- {
-		weights[at], neighbours[at] = weights[at-1], neighbours[at-1]
-	}
+	at = sort.Search(at, func(k int) bool { return abs(w) > abs(weights[k]) })
+	copy(weights[at+1:m.width], weights[at:])
+	copy(neighbours[at+1:m.width], neighbours[at:])
 	weights[at], neighbours[at] = w, float32(b)
 }
 
@@ -92,47 +94,79 @@ func (m Model) link(a, b int32, weight float64) {
 type pairCounts struct {
 	sum []int64
 	n   int
+	own []int64 // the diagonal
 }
 
-// at returns the customers of a pair, or 0 if there are fewer than MinCustomers. Nothing else reads
-// the counts, so the model does not depend on those that are dropped.
-func (c pairCounts) at(i, j int) int64 {
-	count := min(c.sum[lowerAt(i, j)], c.sum[triangle(i)+i], c.sum[triangle(j)+j])
+func newPairCounts(sum []int64, n int) *pairCounts {
+	c := &pairCounts{sum: sum, n: n, own: make([]int64, n)}
+	for i := range c.own {
+		c.own[i] = dropRare(sum[lowerAt(i, i)])
+	}
+	return c
+}
+
+func dropRare(count int64) int64 {
 	if count < MinCustomers {
 		return 0
 	}
 	return count
 }
 
-// product returns the product of two items' own counts.
-func (c pairCounts) product(i, j int) float64 {
-	return float64(float64(c.at(i, i)) * float64(c.at(j, j)))
+// at returns the customers of a pair, or 0 if there are fewer than MinCustomers. Nothing else reads
+// the counts, so the model does not depend on those that are dropped.
+func (c *pairCounts) at(i, j int) int64 {
+	return dropRare(min(c.sum[lowerAt(i, j)], c.own[i], c.own[j]))
 }
 
-// filled returns a pair's count, or an estimate if it was dropped: the mean of a Poisson variable,
-// given that it is below MinCustomers. Zeros would make the matrix indefinite, and cost a third of
-// the NDCG on new items.
-func (c pairCounts) filled(i, j int, rate float64) float64 {
-	if count := c.at(i, j); count > 0 {
-		return float64(count)
+// product returns the product of two items' own counts.
+func (c *pairCounts) product(i, j int) float64 {
+	return float64(float64(c.own[i]) * float64(c.own[j]))
+}
+
+// fill writes the counts of the pairs of item i with all earlier items to the start of a row, with
+// estimates for those that were dropped. Zeros would make the matrix indefinite, and cost a third
+// of the NDCG on new items.
+func (c *pairCounts) fill(row []float64, i int, rate float64) {
+	var estimate float64
+	for j, count := range c.sum[triangle(i):][:i] {
+		if j == 0 || c.own[j] != c.own[j-1] { // the items are sorted by their counts
+			estimate = droppedMean(rate * c.product(i, j))
+		}
+		row[j] = estimate
+		if count := min(count, c.own[i], c.own[j]); count >= MinCustomers {
+			row[j] = float64(count)
+		}
 	}
-	mean, term, weighted, total := rate*c.product(i, j), 1.0, 0.0, 1.0
+}
+
+// droppedMean returns the mean of a Poisson variable, given that it is below MinCustomers.
+func droppedMean(mean float64) float64 {
+	term, weighted, total := 1.0, 0.0, 1.0
 	for k := 1.0; k < MinCustomers; k++ {
 		term = float64(term * mean / k)
-		weighted, total = weighted+float64(k*term), total+term
+		weighted += float64(k * term)
+		total += term
 	}
 	return weighted / total
 }
 
 // chanceRate returns the factor that converts the product of two items' counts to the expected
 // count of their pair. It is fitted by expectation maximisation.
-func (c pairCounts) chanceRate() (rate float64) {
+func (c *pairCounts) chanceRate() (rate float64) {
 	const iterations = 10
+	products := 0.0
+	for i := range c.n {
+		for j := range i {
+			products += c.product(i, j)
+		}
+	}
+	row := make([]float64, c.n)
 	for range iterations {
-		var counts, products float64
+		counts := 0.0
 		for i := range c.n {
-			for j := range i {
-				counts, products = counts+c.filled(i, j, rate), products+c.product(i, j)
+			c.fill(row, i, rate)
+			for _, count := range row[:i] {
+				counts += count
 			}
 		}
 		rate = counts * inverse(products)
@@ -142,14 +176,13 @@ func (c pairCounts) chanceRate() (rate float64) {
 
 // precision returns the inverse of the penalised counts. Estimated or false counts can make the
 // matrix indefinite. It then raises the penalty, until at worst the diagonal dominates.
-func (c pairCounts) precision(rate float64) symmetric {
+func (c *pairCounts) precision(rate float64) *symmetric {
 	s := newSymmetric(c.n)
 	for factor := 1.0; ; factor *= 4 {
-		for i, row := range s {
-			for j := range i {
-				row[j] = c.filled(i, j, rate)
-			}
-			own := float64(c.at(i, i))
+		for i := range c.n {
+			row := s.row(i)
+			c.fill(row, i, rate)
+			own := float64(c.own[i])
 			row[i] = own + float64(factor*(own+penalty))
 		}
 		if s.invert(penalty / 2) {

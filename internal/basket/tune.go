@@ -79,7 +79,7 @@ type choice struct {
 // Tune chooses the weights on the log's held-out baskets or events.
 func (r *Recommender) Tune() {
 	if r.events != nil {
-		r.fitted = chooseForEvents(r.examples(r.heldOut()), -1, slices.Compact([]bool{false, r.Local})...)
+		r.tuneEvents(r.examples(r.heldOut()))
 	} else {
 		r.choice = r.compare(r.heldOut()).best(-1)
 	}
@@ -104,13 +104,13 @@ func (r *Recommender) compare(baskets selection) comparison {
 	c.gains = make([][foldCount]eval.Sample, len(c.candidates))
 	var list shortlist
 	r.replay(baskets, func(customer float64, t *target) {
-		list.fill(&r.signals, r.Options)
-		fold, base := foldOf(customer), list.objective(c.candidates[0], t)
-		popular := list.objective(popularBaseline(false), t)
-		c.sharedLead[fold] += list.objective(popularBaseline(true), t) - popular
-		c.ownLead[fold] += list.objective(r.ownBaseline(false), t) - popular
+		list.fill(&r.signals, r.Options, t)
+		fold, base := foldOf(customer), list.objective(c.candidates[0])
+		popular := list.objective(popularBaseline(false))
+		c.sharedLead[fold] += list.objective(popularBaseline(true)) - popular
+		c.ownLead[fold] += list.objective(r.ownBaseline(false)) - popular
 		for i, w := range c.candidates {
-			c.gains[i][fold].Add(list.objective(w, t) - base)
+			c.gains[i][fold].Add(list.objective(w) - base)
 		}
 	})
 	return c
@@ -142,60 +142,4 @@ func (c comparison) best(except int) choice {
 		}
 	}
 	return choice{best, sharedLead > 0, ownLead < 0}
-}
-
-// shortlist holds the items that rank high by some signal. Comparing the candidates on these alone
-// takes the same time for any catalogue.
-type shortlist struct {
-	items      []int32
-	owned, new []shortlisted
-	best       ranking
-}
-
-type shortlisted struct {
-	item                                int32
-	own, bought, related, local, shared float32
-}
-
-func (e *shortlisted) others(w Weights) float32 {
-	return w.Related*e.related + w.Local*e.local + w.Shared*e.shared
-}
-
-func (l *shortlist) fill(s *signals, o Options) {
-	l.items, l.owned, l.new = l.items[:0], l.owned[:0], l.new[:0]
-	for _, w := range []Weights{mixture(1, .05, .6), {BuyAgain: 100, Related: 1, Local: 1},
-		mixture(0, .99, .99), mixture(.1, .99, .2)} {
-		s.mix(w.allowing(o.Local), o.Local)
-		l.items = append(l.items, s.top(2*TopK)...)
-		s.exclude(s.owned...)
-		l.items = append(l.items, s.top(2*TopK)...)
-	}
-	for i, item := range l.items {
-		if slices.Contains(l.items[:i], item) {
-			continue
-		}
-		c := s.candidate(item)
-		e := shortlisted{item: item, own: c.own, bought: c.bought, shared: c.shared,
-			related: c.related * s.relatedScale, local: float32(c.local * inverse(s.recent.total))}
-		if e.bought == 0 {
-			l.new = append(l.new, e)
-		} else if o.Repeats {
-			l.owned = append(l.owned, e)
-		}
-	}
-}
-
-// objective returns the sum of the NDCG on the whole basket and on its new items. The same weights
-// serve both kinds of request.
-func (l *shortlist) objective(w Weights, t *target) float64 {
-	l.best.reset(TopK)
-	for i := range l.new {
-		l.best.offer(l.new[i].item, l.new[i].others(w))
-	}
-	onNew := t.ndcg(l.best.items, t.new)
-	for i := range l.owned {
-		e := &l.owned[i]
-		l.best.offer(e.item, w.withOwn(e.others(w), e.own, e.bought))
-	}
-	return onNew + t.ndcg(l.best.items, t.all)
 }
