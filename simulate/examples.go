@@ -16,6 +16,7 @@ func (t *trial) appendExamples(
 ) ([]float32, []float32) {
 	set := &t.data.Train
 	k, from, labels := set.Targets, len(x), len(y)
+	x = slices.Grow(x, len(examples)*set.Values())
 	for _, e := range examples {
 		x = t.appendFeatures(x, e)
 		y = append(y, set.Y[int(e)*k:][:k]...)

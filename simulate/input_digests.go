@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -70,10 +71,15 @@ func (t *trial) inputDigests() (_ map[string]string, err error) {
 
 // writeDataset writes the content of a data set to w for hashing.
 func writeDataset(w io.Writer, d *dataset.Dataset) error {
+	var encoded []byte // binary.Write would take most of the time
 	for _, values := range [][]float32{d.Train.X, d.Train.Y, d.Test.X, d.Test.Y} {
 		fmt.Fprintln(w, len(values))
 		for part := range slices.Chunk(values, 1<<14) {
-			_ = binary.Write(w, binary.LittleEndian, part) // encoding numbers cannot fail
+			encoded = encoded[:0]
+			for _, x := range part {
+				encoded = binary.LittleEndian.AppendUint32(encoded, math.Float32bits(x))
+			}
+			_, _ = w.Write(encoded) // hashing cannot fail
 		}
 	}
 	for _, rows := range [][]schemas.Row{d.TrainRows, d.TestRows, d.ValidationRows} {
