@@ -59,7 +59,7 @@ leaves this machine. With your own files, start with --interactive.
 Each federated model is compared with:
 
   local     a separate model for each node, trained only on that node's rows
-  pooled    one model trained on all rows in one place
+  pooled    one model trained on all rows in one place; only for the best kind of model
   baseline  a prediction that needs no model, such as the most common class
 
 The command writes a directory that you can run with choir up:

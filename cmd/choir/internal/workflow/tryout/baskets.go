@@ -29,7 +29,8 @@ type shopLog interface {
 	// people groups the cases that must stay on one node if they are assigned at random.
 	people() [][]*record
 	countRows(cases []*record) int
-	add(l *basket.Log, one *record, rename renaming, use basket.Use)
+	// adder returns a function that adds a case to a log.
+	adder(l *basket.Log, rename renaming) func(*record, basket.Use)
 }
 
 // renaming maps a customer or a session to the one that a basket.Log gets. NaN stays NaN.
@@ -174,10 +175,12 @@ func (t *basketTrial) run(ctx context.Context) error {
 		t.updateProgress(func() { t.done, t.round = 1, basket.Rounds })
 		return ctx.Err()
 	}
+	t.runs = n + 2 // the local models, the federated one and the pooled one
 	logs := make([]*basket.Log, n)
 	for i := range logs {
+		older := t.nodes[i].trainVal
 		logs[i] = t.newLog()
-		t.fill(logs[i], t.nodes[i].trainVal, sameID, basket.Train)
+		logs[i].Load(t.countRows(older), func() { t.fill(logs[i], older, sameID, basket.Train) })
 	}
 	federated := basket.Fit(logs...)
 	t.updateProgress(func() { t.done, t.round = 1, basket.Rounds })
@@ -204,11 +207,12 @@ func (t *basketTrial) runNode(i int, l *basket.Log, federated basket.Model) {
 		return basket.NewRecommender(federated, l, basket.Options{Local: local, Repeats: t.job.Repeats})
 	}
 	served := serve(t.job.Personalises())
-	t.validation[i] = served.Validate()
+	t.validation[i] = served.TuneAndValidate()
 	addTests := func() { t.fill(l, t.nodes[i].testRecords, sameID, basket.Validate) }
-	all := scorecard.ScoreBaskets(addTests, served, serve(false),
+	others := scorecard.ScoreBaskets(addTests, serve(false),
 		scorecard.LocalRecommender(l, t.job.Repeats))
-	t.served[i], t.shared[i], t.alone[i] = all[0], all[1], all[2]
+	t.served[i] = served.Test(math.MaxInt)
+	t.shared[i], t.alone[i] = others[0], others[1]
 }
 
 // runPooled uses one log for all nodes. It keeps their customers and sessions apart, because each
@@ -228,9 +232,15 @@ func (t *basketTrial) runPooled() {
 			return numbers[key]
 		}
 	}
-	for i, n := range t.nodes {
-		t.fill(l, n.trainVal, atNode(i), basket.Train)
+	rows := 0
+	for _, n := range t.nodes {
+		rows += t.countRows(n.trainVal)
 	}
+	l.Load(rows, func() {
+		for i, n := range t.nodes {
+			t.fill(l, n.trainVal, atNode(i), basket.Train)
+		}
+	})
 	t.central = scorecard.ScoreBaskets(func() {
 		for i, n := range t.nodes {
 			t.fill(l, n.testRecords, atNode(i), basket.Validate)
@@ -240,11 +250,12 @@ func (t *basketTrial) runPooled() {
 
 // fill adds baskets to a log. Sampled test baskets become Test rows, and others get the given use.
 func (t *basketTrial) fill(l *basket.Log, baskets []*record, rename renaming, use basket.Use) {
+	add := t.adder(l, rename)
 	for _, b := range baskets {
 		if t.sampled[b] {
-			t.add(l, b, rename, basket.Test)
+			add(b, basket.Test)
 		} else {
-			t.add(l, b, rename, use)
+			add(b, use)
 		}
 	}
 }

@@ -34,6 +34,9 @@ func TestFeaturesByBatchGiveTheSameMetrics(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if err := m.addPooled(t.Context(), c, f.evaluated); err != nil {
+			t.Fatal(err)
+		}
 		return []any{m.Federated.Values, m.Local.Values, m.Pooled.Values, m.Validation.Values,
 			scorecard.Combine(m.Task, m.baselineScores(f)...).Values}
 	}

@@ -80,20 +80,25 @@ func (e *eventLog) people() [][]*record {
 	return groupsIn(e.events)
 }
 
-func (e *eventLog) add(l *basket.Log, r *record, rename renaming, use basket.Use) {
-	row, p := make(schemas.Row, e.schema.Values()), e.places
-	row[p.Time], row[p.Item] = r.start, r.row[eventItem]
-	if p.Session >= 0 {
-		row[p.Session] = rename(r.row[eventSession])
+func (e *eventLog) adder(l *basket.Log, rename renaming) func(*record, basket.Use) {
+	row := make(schemas.Row, e.schema.Values())
+	p := e.places
+	return func(r *record, use basket.Use) {
+		clear(row)
+		row[p.Time] = r.start
+		row[p.Item] = r.row[eventItem]
+		if p.Session >= 0 {
+			row[p.Session] = rename(r.row[eventSession])
+		}
+		if p.Customer >= 0 {
+			row[p.Customer] = rename(r.row[eventCustomer])
+		}
+		if p.Kind >= 0 {
+			row[p.Kind] = r.row[eventKind]
+		}
+		if p.Search >= 0 {
+			copy(row[p.Search:], r.row[eventWords:])
+		}
+		l.Add(e.schema, row, use)
 	}
-	if p.Customer >= 0 {
-		row[p.Customer] = rename(r.row[eventCustomer])
-	}
-	if p.Kind >= 0 {
-		row[p.Kind] = r.row[eventKind]
-	}
-	if p.Search >= 0 {
-		copy(row[p.Search:], r.row[eventWords:])
-	}
-	l.Add(e.schema, row, use)
 }

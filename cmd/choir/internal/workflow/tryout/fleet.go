@@ -209,14 +209,12 @@ func withNodeColumn(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 	return &e
 }
 
-// subset returns a data set with only this node's rows of d. The features of d must already be
-// computed. The result keeps the column statistics of the whole federation, so that the metrics of
-// all nodes can be combined.
+// subset returns a data set with only this node's training and validation rows of d. The features
+// of d must already be computed. The result keeps the column statistics of the whole federation, so
+// that the metrics of all nodes can be combined.
 func (n *node) subset(d *dataset.Dataset) *dataset.Dataset {
 	return &dataset.Dataset{Schema: d.Schema, Statistics: d.Statistics, Tables: d.Tables,
 		Train: pickExamples(d.Train, n.train), TrainRows: pick(d.TrainRows, n.train),
-		Test: pickExamples(d.Test, n.test), TestRows: pick(d.TestRows, n.test),
-		TestHas:        pick(d.TestHas, n.test),
 		ValidationRows: pick(d.ValidationRows, n.validation),
 		ValidationHas:  pick(d.ValidationHas, n.validation)}
 }

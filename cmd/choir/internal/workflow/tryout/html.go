@@ -31,8 +31,10 @@ func (r *Result) WriteHTML(w io.Writer) error {
 		}
 		c := plot.Chart{Title: m.Name + ": " + metric + " on the validation rows",
 			XLabel: "round", Marks: []plot.Mark{{X: float64(m.ReleasedRound), Text: "released"}},
-			Lines: []plot.Line{curve("federated", m.federatedCurve),
-				curve("pooled", m.pooledCurve)}}
+			Lines: []plot.Line{curve("federated", m.federatedCurve)}}
+		if m.pooledCurve != nil {
+			c.Lines = append(c.Lines, curve("pooled", m.pooledCurve))
+		}
 		if r.OneShop {
 			c.Lines = []plot.Line{curve(m.Name, m.federatedCurve)}
 		}

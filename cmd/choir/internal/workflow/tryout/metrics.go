@@ -6,15 +6,15 @@ import (
 	"choir.example/internal/eval/scorecard"
 )
 
-// evaluate scores the trial's federated, local and pooled models.
+// evaluate scores the trial's federated and local models.
 func (t *trial) evaluate(s scorer) *Model {
 	shared, labelTask := t.federated.model, s.Task
 	m := &Model{Name: t.name, Rounds: t.federated.Rounds, Notes: t.federated.Notes,
 		ReleasedRound:  cmp.Or(t.federated.ReleasedRound, t.federated.Rounds),
 		scorer:         s,
-		federatedCurve: t.federated.Validation, pooledCurve: t.pooled.curve, local: t.local}
+		federatedCurve: t.federated.Validation, local: t.local}
 	p := shared.Predictor()
-	var local, pooled, validation []scorecard.Scores
+	var local, validation []scorecard.Scores
 	for i := range t.nodes {
 		n := &t.nodes[i]
 		served, tested := scorecard.Served(p, t.personal[i]), m.test(n, scorecard.Shared(p))
@@ -36,13 +36,12 @@ func (t *trial) evaluate(s scorer) *Model {
 		m.predictors, m.servedScores = append(m.predictors, served), append(m.servedScores, tested)
 		local = append(local, m.local[i].test)
 		validation = append(validation, m.validation(n, validated))
-		pooled = append(pooled, m.test(n, n.predictor(cmp.Or(t.pooled.Model, shared))))
 		m.Nodes = append(m.Nodes, Node{Name: n.name, Rows: len(n.train), TestRows: len(n.test),
 			Federated: scorecard.Combine(labelTask, tested), Local: scorecard.Combine(labelTask, local[i])})
 	}
 	m.Federated = scorecard.Combine(labelTask, m.servedScores...)
 	m.Shared = scorecard.Combine(labelTask, m.sharedScores...)
-	m.Local, m.Pooled = scorecard.Combine(labelTask, local...), scorecard.Combine(labelTask, pooled...)
+	m.Local = scorecard.Combine(labelTask, local...)
 	m.Validation = scorecard.Combine(labelTask, validation...)
 	return m
 }

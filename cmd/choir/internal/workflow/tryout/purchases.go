@@ -112,13 +112,16 @@ func (p *purchaseLog) countRows(baskets []*record) (rows int) {
 func (p *purchaseLog) cases() []*record    { return p.baskets }
 func (p *purchaseLog) people() [][]*record { return groupBy(p.baskets, p.customerOf) }
 
-func (p *purchaseLog) add(l *basket.Log, b *record, rename renaming, use basket.Use) {
+func (p *purchaseLog) adder(l *basket.Log, rename renaming) func(*record, basket.Use) {
 	row := make(schemas.Row, p.width+p.historyTo-p.historyFrom)
 	at, _ := p.schema.Place(schemas.PurchaseHistory(p.schema).By)
-	for short := range slices.Chunk(b.row, p.width) {
-		copy(row, short[:p.historyFrom])
-		copy(row[p.historyTo:], short[p.historyFrom:])
-		row[at] = rename(p.customerOf(b))
-		l.Add(p.schema, row, use)
+	return func(b *record, use basket.Use) {
+		customer := rename(p.customerOf(b))
+		for short := range slices.Chunk(b.row, p.width) {
+			copy(row, short[:p.historyFrom])
+			copy(row[p.historyTo:], short[p.historyFrom:])
+			row[at] = customer
+			l.Add(p.schema, row, use)
+		}
 	}
 }

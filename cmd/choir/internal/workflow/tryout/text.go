@@ -172,7 +172,7 @@ func (r *Result) Table() (rows [][]any) {
 	add("model", served, "local", "pooled")
 	for _, m := range append(slices.Clip(r.Models), r.Hashed) {
 		if m != nil {
-			add(m.Name, m.Federated, m.Local, m.Pooled)
+			add(r.Display(m.Name), m.Federated, m.Local, m.Pooled)
 		}
 	}
 	add("baseline", r.Baseline, r.Baseline, r.Baseline)

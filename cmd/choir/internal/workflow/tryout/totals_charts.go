@@ -17,7 +17,7 @@ import (
 func (b *ByLead) Chart() plot.Chart {
 	c := plot.Chart{Title: "RMSE (lower is better)", XLabel: "lead time in steps of " + b.Step}
 	for k, f := range b.Forecasts {
-		line := plot.Line{Name: f.Name, Y: f.RMSE, Dashed: k > 0}
+		line := plot.Line{Name: b.display(k), Y: f.RMSE, Dashed: k > 0}
 		for i := range f.RMSE {
 			line.X = append(line.X, float64(1+i))
 		}

@@ -96,11 +96,19 @@ func (b *ByLead) Title() string {
 		format.Count(b.Totals, "test total"))
 }
 
+// display returns the name under which the k-th forecast is shown.
+func (b *ByLead) display(k int) string {
+	if k == 0 {
+		return mixName(b.Forecasts[k].Name)
+	}
+	return b.Forecasts[k].Name
+}
+
 // Table returns the errors at up to four lead times. The first row is the header.
 func (b *ByLead) Table() [][]any {
 	rows, last := [][]any{{"forecast"}}, len(b.Forecasts[0].RMSE)
-	for _, f := range b.Forecasts {
-		rows = append(rows, []any{f.Name})
+	for k := range b.Forecasts {
+		rows = append(rows, []any{b.display(k)})
 	}
 	for _, lead := range slices.Compact([]int{1, max(last/4, 1), (last + 1) / 2, last}) {
 		rows[0] = append(rows[0], lead)

@@ -18,6 +18,17 @@ type Mix struct {
 	Coverage *MixCoverage  `json:"coverage,omitempty"` // nil if no series was on sale
 }
 
+// mixName names the forecast of totals that is tested and served, given its model's name.
+func mixName(model string) string { return "mix with " + model }
+
+// Display returns the name under which the output shows the results of a model or a baseline.
+func (r *Result) Display(name string) string {
+	if r.Totals != nil && name == r.Best {
+		return mixName(name)
+	}
+	return name
+}
+
 // NodeWeights holds the weights of one node's mix.
 type NodeWeights struct {
 	Node string `json:"node"`

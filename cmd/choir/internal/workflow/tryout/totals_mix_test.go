@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -80,12 +81,21 @@ func TestRivalModelsAreMixedToo(t *testing.T) {
 	tier.Long.Require(t)
 	c := dailyLines(t, 60, risingLines)
 	f := mustLoad(t, c).deployed()
-	m, err := runTrial(t.Context(), c, f, candidates(f.data)[0])
+	trial, err := newTrial(c, f, candidates(f.data)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	// One shop's federated model stands in for the pooled one.
-	if m.Pooled.Primary() != m.Federated.Primary() || m.Pooled.Primary() == m.Shared.Primary() {
-		t.Errorf("pooled %v, served %v, trees %v", m.Pooled, m.Federated, m.Shared)
+	if err := trial.runFederation(t.Context(), withNodeColumn(trial.data, f.nodes)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := newScorer(trial.federated.model, trial.data)
+	if err := cmp.Or(err, trial.personalise(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	m := trial.evaluate(s)
+	// The federated model stands in for the pooled one.
+	pooled := m.testOnAll(f.evaluated, trial.federated.model)
+	if pooled.Primary() != m.Federated.Primary() || pooled.Primary() == m.Shared.Primary() {
+		t.Errorf("pooled %v, served %v, trees %v", pooled, m.Federated, m.Shared)
 	}
 }

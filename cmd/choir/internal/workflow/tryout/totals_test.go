@@ -146,6 +146,11 @@ func TestTotalsAreScoredByLeadAndPlotted(t *testing.T) {
 	if len(r.Models) != 1 || r.Best != "trees" || by.Totals != 5*16 || len(by.Forecasts[0].RMSE) != 7 {
 		t.Fatalf("%s: %+v", r.Best, by)
 	}
+	const shown = "mix with trees"
+	if r.Table()[1][0] != shown || by.Table()[1][0] != shown || by.Chart().Lines[0].Name != shown ||
+		!strings.Contains(r.Reason(), shown) || r.Display(by.Forecasts[1].Name) != by.Table()[2][0] {
+		t.Error(r.Table(), by.Table(), r.Reason())
+	}
 	for i, rmse := range by.Forecasts[1].RMSE { // the last total is 1 too low for each step
 		if math.Abs(rmse-float64(1+i)) > .02 {
 			t.Errorf("lead %d: the moving average has RMSE %v", 1+i, rmse)

@@ -19,20 +19,19 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// trial trains one candidate in three ways: federated, locally on each node, and on the pooled
-// rows. One shop needs only the first.
+// trial trains one candidate in two ways: federated, and locally on each node. One shop needs only
+// the first. The best candidate is later trained on the pooled rows too; see Model.addPooled.
 type trial struct {
 	Config
 	name  string
 	job   job.Description  // job settings with all defaults filled in
 	data  *dataset.Dataset // data set with the candidate's features
 	nodes []node           // nodes that have test rows
-	runs  int              // number of training runs; 0 means all three ways
+	runs  int              // number of training runs
 
 	federated federatedRun
 	// each node's personal model; an entry is nil if the node would serve the federated model
 	personal []*personal.Model
-	pooled   centralModel
 	local    []*localResult // each node's local training result; an entry is nil if training diverged
 
 	mu sync.Mutex // guards the fields below, and calls of Progress
@@ -57,10 +56,6 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	g.Go(func() error { return t.runFederation(ctx, withNodeColumn(t.data, f.nodes)) })
 	if !f.oneShop {
-		g.Go(func() (err error) {
-			t.pooled, err = t.trainCentral(ctx, t.data)
-			return err
-		})
 		for i := range t.nodes {
 			g.Go(func() error { return t.runLocal(ctx, i) })
 		}
@@ -112,8 +107,9 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 		return nil, err
 	}
 	t := &trial{Config: c, name: one.name, job: d, nodes: f.evaluated}
-	if f.oneShop {
-		t.runs = 1
+	t.runs = 1
+	if !f.oneShop {
+		t.runs += len(t.nodes)
 	}
 	t.local = make([]*localResult, len(t.nodes))
 	t.data, err = f.data.WithInputsByBatch(view.Inputs())
@@ -166,6 +162,6 @@ func (t *trial) updateProgress(change func()) {
 	defer t.mu.Unlock()
 	change()
 	if t.Progress != nil {
-		t.Progress(t.name, t.done, cmp.Or(t.runs, len(t.nodes)+2), t.round)
+		t.Progress(t.name, t.done, t.runs, t.round)
 	}
 }

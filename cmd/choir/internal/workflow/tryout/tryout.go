@@ -1,7 +1,7 @@
 // Package tryout implements choir try, which measures whether federated training improves on local
 // training for a user's files. Run partitions the rows into nodes and trains each model that suits
-// the schema in three ways: federated, locally on each node, and centrally on the pooled rows. All
-// models are evaluated on the same test rows.
+// the schema in two ways: federated, and locally on each node. It also trains the best of them
+// centrally on the pooled rows. All models are evaluated on the same test rows.
 //
 // Package simulate trains the federated model and package standalone trains the other two, with a
 // job's default settings. The best model is selected on the validation rows. The verdict compares
@@ -24,6 +24,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"choir.example/cmd/choir/internal/workflow/tryout/leakage"
 	"choir.example/internal/data/dialects"
@@ -167,7 +168,8 @@ type Model struct {
 	Shared    Metrics `json:"shared"` // the federated model without personalisation
 	// Local holds the metrics of the local models. Each test row is predicted by the local model of
 	// its own node.
-	Local  Metrics `json:"alone"`
+	Local Metrics `json:"alone"`
+	// Pooled is empty unless this is the best model of several nodes.
 	Pooled Metrics `json:"pooled"`
 	// metrics of the models that nodes would serve, on the validation rows
 	Validation    Metrics  `json:"validation"`
@@ -272,26 +274,61 @@ func compareModels(ctx context.Context, c Config, f *fleet, chosen string) (*Res
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
 	var failures []error
+	fail := func(name string, err error) {
+		err = fmt.Errorf("%s: %w", name, err)
+		failures = append(failures, err)
+		r.Failed = append(r.Failed, err.Error())
+	}
 	for _, one := range candidates(f.data) {
 		m, err := runTrial(ctx, c, f, one)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case err != nil:
-			err = fmt.Errorf("%s: %w", one.name, err)
-			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
-			continue
-		case r.BestModel == nil || m.Name == chosen || r.Best != chosen && m.replaces(r.BestModel):
-			r.BestModel, r.Best, r.task = m, m.Name, m.Task
+			fail(one.name, err)
+		default:
+			r.Models = append(r.Models, m)
 		}
-		r.Models = append(r.Models, m)
-		f.addForecast(m.Name, m.Federated)
+	}
+	r.selectBest(chosen, fail, func(m *Model) error {
+		if f.oneShop {
+			return nil
+		}
+		return m.addPooled(ctx, c, f.evaluated)
+	})
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
 	}
 	if r.BestModel == nil {
 		return nil, explainFailure(c.Schema, errors.Join(failures...))
 	}
+	for _, m := range r.Models {
+		f.addForecast(m.Name, m.Federated)
+	}
 	r.compare(f)
 	return r, nil
+}
+
+// selectBest selects the best model and completes its training. If that fails, it reports and
+// removes the model, and selects again. r.BestModel stays nil if no model is left.
+func (r *Result) selectBest(
+	chosen string, fail func(name string, err error), complete func(*Model) error,
+) {
+	for len(r.Models) > 0 {
+		best := r.Models[0]
+		for _, m := range r.Models[1:] {
+			if m.Name == chosen || best.Name != chosen && m.replaces(best) {
+				best = m
+			}
+		}
+		err := complete(best)
+		if err == nil {
+			r.BestModel, r.Best, r.task = best, best.Name, best.Task
+			return
+		}
+		fail(best.Name, err)
+		r.Models = slices.DeleteFunc(r.Models, func(m *Model) bool { return m == best })
+	}
 }
 
 // replaces reports whether m is preferred to an earlier candidate. Validation rows lie between

@@ -69,7 +69,11 @@ func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	for _, m := range r.Models {
-		if !near(m.Shared, 4.1) || !near(m.Pooled, 4.1) || !near(m.Local, .2) ||
+		pooledIsRight := m.Pooled.Values == nil
+		if m == r.BestModel {
+			pooledIsRight = near(m.Pooled, 4.1)
+		}
+		if !near(m.Shared, 4.1) || !pooledIsRight || !near(m.Local, .2) ||
 			m.Federated.Primary() > .3 {
 			t.Errorf("%s: federated %v, shared %v, pooled %v, alone %v", m.Name, m.Federated, m.Shared,
 				m.Pooled, m.Local)

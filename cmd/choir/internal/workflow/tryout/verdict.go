@@ -193,7 +193,8 @@ func (r *Result) Reason() string {
 	}
 	against := func(pattern string, other Metrics, g *Gain) string {
 		own, theirs := format.MetricPair(r.BestModel.Federated.Primary(), other.Primary())
-		together := fmt.Sprintf("%s is %v for %s (%s)", r.metricTitle(), own, r.subject(), r.Best)
+		together := fmt.Sprintf("%s is %v for %s (%s)", r.metricTitle(), own, r.subject(),
+			r.Display(r.Best))
 		rival := fmt.Sprintf(pattern, theirs)
 		return fmt.Sprintf("%s and %s, a gain of %v (95 %% confidence interval %s).", together, rival, g,
 			g.Interval())
