@@ -13368,6 +13368,42 @@ loop696:
 	VZEROUPPER
 	RET
 
+// func partialDotsAVX2(sums *[4][4]float64, x []float64, rows []float64, stride int)
+// Requires: AVX
+TEXT ·partialDotsAVX2(SB), NOSPLIT, $0-64
+	MOVQ   x_base+8(FP), AX
+	MOVQ   x_len+16(FP), CX
+	MOVQ   rows_base+32(FP), DX
+	MOVQ   stride+56(FP), BX
+	SHLQ   $0x03, BX
+	LEAQ   (BX)(BX*2), SI
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+
+loop697:
+	VMOVUPS (AX), Y4
+	VMULPD  (DX), Y4, Y5
+	VADDPD  Y5, Y0, Y0
+	VMULPD  (DX)(BX*1), Y4, Y5
+	VADDPD  Y5, Y1, Y1
+	VMULPD  (DX)(BX*2), Y4, Y5
+	VADDPD  Y5, Y2, Y2
+	VMULPD  (DX)(SI*1), Y4, Y4
+	VADDPD  Y4, Y3, Y3
+	ADDQ    $+32, AX
+	ADDQ    $+32, DX
+	SUBQ    $+4, CX
+	JGT     loop697
+	MOVQ    sums+0(FP), AX
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS Y3, 96(AX)
+	VZEROUPPER
+	RET
+
 // func panelTile4AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float32, ahead *float32, k int, alpha float32, bias *float32, flags int)
 // Requires: AVX, FMA3, MMX+
 TEXT ·panelTile4AVX2(SB), NOSPLIT, $0-80
@@ -13393,9 +13429,9 @@ TEXT ·panelTile4AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest698
+	JLT        rest699
 
-loop697:
+loop698:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13458,13 +13494,13 @@ loop697:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop697
+	JGE          loop698
 
-rest698:
+rest699:
 	ADDQ $+4, DI
-	JEQ  done700
+	JEQ  done701
 
-tail699:
+tail700:
 	VMOVUPS      (BX), Y8
 	VMOVUPS      32(BX), Y9
 	VBROADCASTSS (AX), Y10
@@ -13482,16 +13518,16 @@ tail699:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail699
+	JNZ          tail700
 
-done700:
+done701:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y8
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd701
+	JEQ          noAdd702
 	VFMADD213PS  (AX), Y8, Y0
 	VFMADD213PS  32(AX), Y8, Y1
 	VFMADD213PS  (AX)(CX*1), Y8, Y2
@@ -13500,11 +13536,11 @@ done700:
 	VFMADD213PS  32(AX)(CX*2), Y8, Y5
 	VFMADD213PS  (AX)(DX*1), Y8, Y6
 	VFMADD213PS  32(AX)(DX*1), Y8, Y7
-	JMP          scaled702
+	JMP          scaled703
 
-noAdd701:
+noAdd702:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled702
+	JEQ    scaled703
 	VMULPS Y8, Y0, Y0
 	VMULPS Y8, Y1, Y1
 	VMULPS Y8, Y2, Y2
@@ -13514,9 +13550,9 @@ noAdd701:
 	VMULPS Y8, Y6, Y6
 	VMULPS Y8, Y7, Y7
 
-scaled702:
+scaled703:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias703
+	JEQ     noBias704
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y8
 	VADDPS  Y8, Y0, Y0
@@ -13529,9 +13565,9 @@ scaled702:
 	VADDPS  Y8, Y5, Y5
 	VADDPS  Y8, Y7, Y7
 
-noBias703:
+noBias704:
 	TESTQ  $0x00000004, BX
-	JEQ    store704
+	JEQ    store705
 	VXORPS Y8, Y8, Y8
 	VMAXPS Y0, Y8, Y0
 	VMAXPS Y1, Y8, Y1
@@ -13542,7 +13578,7 @@ noBias703:
 	VMAXPS Y6, Y8, Y6
 	VMAXPS Y7, Y8, Y7
 
-store704:
+store705:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13582,9 +13618,9 @@ TEXT ·panelTile5AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), SI
 	MOVQ       k+48(FP), DI
 	SUBQ       $+4, DI
-	JLT        rest706
+	JLT        rest707
 
-loop705:
+loop706:
 	PREFETCHT1   (SI)
 	PREFETCHT1   64(SI)
 	ADDQ         $+128, SI
@@ -13659,13 +13695,13 @@ loop705:
 	ADDQ         $+16, AX
 	ADDQ         $+256, BX
 	SUBQ         $+4, DI
-	JGE          loop705
+	JGE          loop706
 
-rest706:
+rest707:
 	ADDQ $+4, DI
-	JEQ  done708
+	JEQ  done709
 
-tail707:
+tail708:
 	VMOVUPS      (BX), Y10
 	VMOVUPS      32(BX), Y11
 	VBROADCASTSS (AX), Y12
@@ -13686,16 +13722,16 @@ tail707:
 	ADDQ         $+4, AX
 	ADDQ         $+64, BX
 	DECQ         DI
-	JNZ          tail707
+	JNZ          tail708
 
-done708:
+done709:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         flags+72(FP), BX
 	VBROADCASTSS alpha+56(FP), Y10
 	TESTQ        $0x00000001, BX
-	JEQ          noAdd709
+	JEQ          noAdd710
 	VFMADD213PS  (AX), Y10, Y0
 	VFMADD213PS  32(AX), Y10, Y1
 	VFMADD213PS  (AX)(CX*1), Y10, Y2
@@ -13706,11 +13742,11 @@ done708:
 	VFMADD213PS  32(AX)(DX*1), Y10, Y7
 	VFMADD213PS  (AX)(CX*4), Y10, Y8
 	VFMADD213PS  32(AX)(CX*4), Y10, Y9
-	JMP          scaled710
+	JMP          scaled711
 
-noAdd709:
+noAdd710:
 	TESTQ  $0x00000002, BX
-	JEQ    scaled710
+	JEQ    scaled711
 	VMULPS Y10, Y0, Y0
 	VMULPS Y10, Y1, Y1
 	VMULPS Y10, Y2, Y2
@@ -13722,9 +13758,9 @@ noAdd709:
 	VMULPS Y10, Y8, Y8
 	VMULPS Y10, Y9, Y9
 
-scaled710:
+scaled711:
 	TESTQ   $0x00000008, BX
-	JEQ     noBias711
+	JEQ     noBias712
 	MOVQ    bias+64(FP), SI
 	VMOVUPS (SI), Y10
 	VADDPS  Y10, Y0, Y0
@@ -13739,9 +13775,9 @@ scaled710:
 	VADDPS  Y10, Y7, Y7
 	VADDPS  Y10, Y9, Y9
 
-noBias711:
+noBias712:
 	TESTQ  $0x00000004, BX
-	JEQ    store712
+	JEQ    store713
 	VXORPS Y10, Y10, Y10
 	VMAXPS Y0, Y10, Y0
 	VMAXPS Y1, Y10, Y1
@@ -13754,7 +13790,7 @@ noBias711:
 	VMAXPS Y8, Y10, Y8
 	VMAXPS Y9, Y10, Y9
 
-store712:
+store713:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -13801,9 +13837,9 @@ TEXT ·panelTile6AVX2(SB), NOSPLIT, $0-80
 	MOVQ       ahead+40(FP), DI
 	MOVQ       k+48(FP), R8
 	SUBQ       $+4, R8
-	JLT        rest714
+	JLT        rest715
 
-loop713:
+loop714:
 	PREFETCHT1   (DI)
 	PREFETCHT1   64(DI)
 	ADDQ         $+128, DI
@@ -13890,13 +13926,13 @@ loop713:
 	ADDQ         $+16, AX
 	ADDQ         $+256, SI
 	SUBQ         $+4, R8
-	JGE          loop713
+	JGE          loop714
 
-rest714:
+rest715:
 	ADDQ $+4, R8
-	JEQ  done716
+	JEQ  done717
 
-tail715:
+tail716:
 	VMOVUPS      (SI), Y12
 	VMOVUPS      32(SI), Y13
 	VBROADCASTSS (AX), Y14
@@ -13920,9 +13956,9 @@ tail715:
 	ADDQ         $+4, AX
 	ADDQ         $+64, SI
 	DECQ         R8
-	JNZ          tail715
+	JNZ          tail716
 
-done716:
+done717:
 	MOVQ         dst+0(FP), AX
 	MOVQ         dstStride+8(FP), CX
 	LEAQ         (CX)(CX*2), DX
@@ -13930,7 +13966,7 @@ done716:
 	MOVQ         flags+72(FP), SI
 	VBROADCASTSS alpha+56(FP), Y12
 	TESTQ        $0x00000001, SI
-	JEQ          noAdd717
+	JEQ          noAdd718
 	VFMADD213PS  (AX), Y12, Y0
 	VFMADD213PS  32(AX), Y12, Y1
 	VFMADD213PS  (AX)(CX*1), Y12, Y2
@@ -13943,11 +13979,11 @@ done716:
 	VFMADD213PS  32(AX)(CX*4), Y12, Y9
 	VFMADD213PS  (AX)(BX*1), Y12, Y10
 	VFMADD213PS  32(AX)(BX*1), Y12, Y11
-	JMP          scaled718
+	JMP          scaled719
 
-noAdd717:
+noAdd718:
 	TESTQ  $0x00000002, SI
-	JEQ    scaled718
+	JEQ    scaled719
 	VMULPS Y12, Y0, Y0
 	VMULPS Y12, Y1, Y1
 	VMULPS Y12, Y2, Y2
@@ -13961,9 +13997,9 @@ noAdd717:
 	VMULPS Y12, Y10, Y10
 	VMULPS Y12, Y11, Y11
 
-scaled718:
+scaled719:
 	TESTQ   $0x00000008, SI
-	JEQ     noBias719
+	JEQ     noBias720
 	MOVQ    bias+64(FP), DI
 	VMOVUPS (DI), Y12
 	VADDPS  Y12, Y0, Y0
@@ -13980,9 +14016,9 @@ scaled718:
 	VADDPS  Y12, Y9, Y9
 	VADDPS  Y12, Y11, Y11
 
-noBias719:
+noBias720:
 	TESTQ  $0x00000004, SI
-	JEQ    store720
+	JEQ    store721
 	VXORPS Y12, Y12, Y12
 	VMAXPS Y0, Y12, Y0
 	VMAXPS Y1, Y12, Y1
@@ -13997,7 +14033,7 @@ noBias719:
 	VMAXPS Y10, Y12, Y10
 	VMAXPS Y11, Y12, Y11
 
-store720:
+store721:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, (AX)(CX*1)
@@ -14027,9 +14063,9 @@ TEXT ·lstmGradAVX2(SB), NOSPLIT, $0-192
 	MOVQ         dc_base+168(FP), R9
 	MOVQ         in_len+8(FP), R10
 	SUBQ         $+8, R10
-	JLT          rest722
+	JLT          rest723
 
-loop721:
+loop722:
 	VMOVUPS      (CX), Y1
 	VMOVUPS      (SI), Y2
 	VMOVUPS      (R8), Y3
@@ -14074,13 +14110,13 @@ loop721:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGE          loop721
+	JGE          loop722
 
-rest722:
+rest723:
 	ADDQ $+8, R10
-	JLE  done724
+	JLE  done725
 
-tail723:
+tail724:
 	XORQ         R12, R12
 	MOVQ         $+8, R11
 	SUBQ         R10, R11
@@ -14131,9 +14167,9 @@ tail723:
 	ADDQ         $+32, R8
 	ADDQ         $+32, R9
 	SUBQ         $+8, R10
-	JGT          tail723
+	JGT          tail724
 
-done724:
+done725:
 	VZEROUPPER
 	RET
 
@@ -14148,12 +14184,12 @@ TEXT ·quantiseRowAVX2(SB), NOSPLIT, $0-52
 	VBROADCASTSS word7fffffffAVX2<>+0(SB), Y1
 	XORQ         BX, BX
 
-loop725:
+loop726:
 	VPAND        (CX)(BX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop725
+	JLT          loop726
 	VPAND        (CX)(DX*4), Y1, Y2
 	VPMAXSD      Y2, Y0, Y0
 	VEXTRACTF128 $0x01, Y0, X1
@@ -14169,7 +14205,7 @@ loop725:
 	VBROADCASTSS X1, Y1
 	XORQ         BX, BX
 
-loop726:
+loop727:
 	VMULPS       (CX)(BX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X3
@@ -14178,7 +14214,7 @@ loop726:
 	VMOVQ        X2, (AX)(BX*1)
 	ADDQ         $+8, BX
 	CMPQ         BX, DX
-	JLT          loop726
+	JLT          loop727
 	VMULPS       (CX)(DX*4), Y1, Y2
 	VCVTPS2DQ    Y2, Y2
 	VEXTRACTI128 $0x01, Y2, X1
@@ -14200,14 +14236,14 @@ TEXT ·rowInt8AVX2(SB), NOSPLIT, $0-72
 	ADDQ         DX, BX
 	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
 
-whole727:
+whole728:
 	CMPQ   CX, $+16
-	JLT    fewer728
+	JLT    fewer729
 	MOVQ   DX, DI
 	VXORPS Y1, Y1, Y1
 	VXORPS Y2, Y2, Y2
 
-loop729:
+loop730:
 	VMOVUPS      64(SI), Y3
 	VMOVUPS      96(SI), Y4
 	VPBROADCASTD (DI), Y5
@@ -14223,24 +14259,24 @@ loop729:
 	ADDQ         $0x40, SI
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop729
+	JNE          loop730
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	VMOVUPS      Y2, (AX)
 	ADDQ         $+32, AX
 	LEAQ         64(SI), SI
 	SUBQ         $+16, CX
-	JMP          whole727
+	JMP          whole728
 
-fewer728:
-whole730:
+fewer729:
+whole731:
 	CMPQ   CX, $+8
-	JLT    fewer731
+	JLT    fewer732
 	MOVQ   DX, DI
 	MOVQ   SI, R8
 	VXORPS Y1, Y1, Y1
 
-loop732:
+loop733:
 	VMOVUPS      64(R8), Y2
 	VPBROADCASTD (DI), Y3
 	VPABSB       Y3, Y4
@@ -14251,16 +14287,16 @@ loop732:
 	ADDQ         $0x40, R8
 	ADDQ         $0x04, DI
 	CMPQ         DI, BX
-	JNE          loop732
+	JNE          loop733
 	VMOVUPS      Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 	SUBQ         $+8, CX
-	JMP          whole730
+	JMP          whole731
 
-fewer731:
+fewer732:
 	TESTQ   CX, CX
-	JEQ     done733
+	JEQ     done734
 	XORQ    R8, R8
 	MOVQ    $+8, DI
 	SUBQ    CX, DI
@@ -14271,7 +14307,7 @@ fewer731:
 	MOVQ    SI, DX
 	VXORPS  Y2, Y2, Y2
 
-loop734:
+loop735:
 	VMOVUPS      64(DX), Y3
 	VPBROADCASTD (CX), Y4
 	VPABSB       Y4, Y5
@@ -14282,11 +14318,11 @@ loop734:
 	ADDQ         $0x40, DX
 	ADDQ         $0x04, CX
 	CMPQ         CX, BX
-	JNE          loop734
+	JNE          loop735
 	VMASKMOVPS   Y2, Y1, (AX)
 	ADDQ         $+32, AX
 	ADDQ         $+32, SI
 
-done733:
+done734:
 	VZEROUPPER
 	RET
