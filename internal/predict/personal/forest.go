@@ -25,20 +25,48 @@ type node struct {
 	Next int32 `json:"n,omitempty"`
 }
 
-// add adds the forest's predictions for one row to that row's raw outputs (margins). `trees` is the
-// number of trees to use, counting from the first.
-func (f *forest) add(margins []float32, bins []uint8, trees int) {
-	for i := range f.Trees[:trees] {
-		f.Trees[i].add(margins, bins)
+// blockRows is the maximum number of rows that pass through a tree together.
+const blockRows = 128
+
+// start sets the raw outputs (margins) of some rows to those before the first tree.
+func (f *forest) start(margins []float32) {
+	clear(margins)
+	for from := 0; len(f.Start) > 0 && from < len(margins); from += len(f.Start) {
+		copy(margins[from:], f.Start)
 	}
 }
 
-func (t *tree) add(margins []float32, bins []uint8) {
-	n := &t.Nodes[0]
-	for n.Right != 0 {
-		n = &t.Nodes[n.Next+int32(n.Right>>(bins[n.Column]%binCount)&1)]
+// predict writes the raw outputs of the first `trees` trees for a block of rows.
+func (f *forest) predict(margins []float32, bins []uint8, rows, trees int) {
+	f.start(margins)
+	for i := range f.Trees[:trees] {
+		f.Trees[i].add(margins, bins, rows)
 	}
-	for i, v := range t.Values[n.Next:][:len(margins)] {
-		margins[i] += v
+}
+
+// add adds the tree's predictions to the raw outputs of 1 to blockRows rows. Both slices are in
+// row-major order. All rows descend one level at a time without a branch, so that the processor
+// works on several at once.
+func (t *tree) add(margins []float32, bins []uint8, rows int) {
+	var block [blockRows]int32
+	places := block[:rows]
+	nodes := t.Nodes
+	columns := len(bins) / rows
+	for splits := nodes[0].Right; splits != 0; {
+		splits = 0
+		for r, at := range places {
+			n := &nodes[at]
+			child := n.Next + int32(n.Right>>(bins[r*columns+int(n.Column)]%binCount)&1)
+			isSplit := int32((n.Right | -n.Right) >> 63)
+			at += (child - at) & -isSplit
+			places[r] = at
+			splits |= nodes[at].Right
+		}
+	}
+	k := len(margins) / rows
+	for r, at := range places {
+		for i, v := range t.Values[nodes[at].Next:][:k] {
+			margins[r*k+i] += v
+		}
 	}
 }

@@ -65,42 +65,71 @@ func SupportsModel(m *model.Model) bool {
 // Adjust converts the release's outputs for rows into the personal model's outputs, in place. It
 // skips rows with a category that the release knows and the node's training rows lack.
 func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
-	m.adjust(rows, outputs, func(schemas.Row) blend { return m.Served })
+	m.adjust(rows, outputs, m.Served, func(schemas.Row) bool { return true })
 }
 
 // AdjustCrossValidated is like Adjust, but is meant for evaluation on the validation rows. Those
 // rows are split into two folds, and each row is predicted with weights that were selected on the
 // other fold. So no row influences its own prediction (two-fold cross-validation).
 func (m *Model) AdjustCrossValidated(rows []schemas.Row, outputs []float32) {
-	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.ByFold[m.Groups.Fold(row)] })
+	for fold, b := range m.ByFold {
+		m.adjust(rows, outputs, b, func(row schemas.Row) bool { return m.Groups.Fold(row) == fold })
+	}
 }
 
-func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schemas.Row) blend) {
+// adjust applies a blend to the selected rows.
+func (m *Model) adjust(
+	rows []schemas.Row, outputs []float32, b blend, selected func(schemas.Row) bool,
+) {
 	k, width := m.Label.Margins, m.Label.Outputs
-	bins, margins := make([]uint8, len(m.Columns)), make([]float32, 2*k)
-	residual, local := margins[:k], margins[k:]
-	for i, row := range rows {
-		unfamiliar := false
-		for j := range m.Columns {
-			c := &m.Columns[j]
-			bins[j] = c.bin(float32(row[c.At]))
-			unfamiliar = unfamiliar || c.Unfamiliar.has(float32(row[c.At]))
+	size := min(len(rows), blockRows)
+	bins := make([]uint8, 0, size*len(m.Columns))
+	margins := make([]float32, 2*size*k)
+	block := make([]int, 0, size) // indexes of rows
+	for next := 0; next < len(rows); {
+		bins, block = bins[:0], block[:0]
+		for ; next < len(rows) && len(block) < size; next++ {
+			if row := rows[next]; selected(row) && !m.isUnfamiliar(row) {
+				bins = m.appendBins(bins, row)
+				block = append(block, next)
+			}
 		}
-		if unfamiliar {
-			continue
+		n := len(block)
+		if n == 0 {
+			return
 		}
-		b, out := blendOf(row), outputs[i*width:][:width]
-		clear(residual)
-		m.Residual.add(residual, bins, len(m.Residual.Trees))
-		stepFrom(residual, out, residual, b.Step)
+		residuals, locals := margins[:n*k], margins[n*k:][:n*k]
+		m.Residual.predict(residuals, bins, n, len(m.Residual.Trees))
 		if b.Weight > 0 {
-			copy(local, m.Local.Start)
-			m.Local.add(local, bins, b.Trees)
-			m.Label.mix(residual, local, b.Weight)
+			m.Local.predict(locals, bins, n, b.Trees)
 		}
-		m.Label.write(out, residual)
-		b.Interval.apply(out)
+		for r, i := range block {
+			out, z := outputs[i*width:][:width], residuals[r*k:][:k]
+			stepFrom(z, out, z, b.Step)
+			if b.Weight > 0 {
+				m.Label.mix(z, locals[r*k:][:k], b.Weight)
+			}
+			m.Label.write(out, z)
+			b.Interval.apply(out)
+		}
 	}
+}
+
+func (m *Model) isUnfamiliar(row schemas.Row) bool {
+	for j := range m.Columns {
+		if c := &m.Columns[j]; c.Unfamiliar.has(float32(row[c.At])) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Model) appendBins(bins []uint8, row schemas.Row) []uint8 {
+	for j := range m.Columns {
+		c := &m.Columns[j]
+		bins = append(bins, c.bin(float32(row[c.At])))
+	}
+	return bins
 }
 
 // stepFrom adds the scaled outputs of the residual trees to the release's raw outputs (shared). For

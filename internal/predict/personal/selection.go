@@ -55,23 +55,32 @@ func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 // predictHeldOut returns the predictions of the residual trees and the local trees for each row.
 // The last argument is the dataset from which the rows were binned.
 func (m *Model) predictHeldOut(rows *binned, from *dataset) []heldOut {
-	k, all := m.Label.Margins, make([]heldOut, len(rows.y))
-	sum, z, counts := make([]float32, k), make([]float32, k), localTreeCounts()
-	for i, y := range rows.y {
-		a, bins := &all[i], rows.bins(i)
-		a.y, a.group = y, from.groupOf(i)
-		if from.offsets != nil {
-			a.offsets = from.offsets[i]
+	k := m.Label.Margins
+	all := make([]heldOut, len(rows.y))
+	buffer := make([]float32, min(len(all), blockRows)*k)
+	z := make([]float32, k)
+	counts := localTreeCounts()
+	for first := 0; first < len(all); first += blockRows {
+		block := all[first:min(first+blockRows, len(all))]
+		bins := rows.all[first*rows.width:][:len(block)*rows.width]
+		sums := buffer[:len(block)*k]
+		m.Residual.predict(sums, bins, len(block), len(m.Residual.Trees))
+		for r := range block {
+			a, i := &block[r], first+r
+			a.y = rows.y[i]
+			a.group = from.groupOf(i)
+			if from.offsets != nil {
+				a.offsets = from.offsets[i]
+			}
+			a.scoreSteps(m.Label, from.margins[i*k:], sums[r*k:][:k], z)
 		}
-		clear(sum)
-		m.Residual.add(sum, bins, len(m.Residual.Trees))
-		a.scoreSteps(m.Label, from.margins[i*k:], sum, z)
-		copy(sum, m.Local.Start)
+		m.Local.start(sums)
 		for n := range m.Local.Trees {
-			m.Local.Trees[n].add(sum, bins)
-			if at := slices.Index(counts, n+1); at >= 0 {
-				copy(z, sum)
-				a.local[at] = m.Label.predictionFor(z, y)
+			m.Local.Trees[n].add(sums, bins, len(block))
+			at := slices.Index(counts, n+1)
+			for r := 0; at >= 0 && r < len(block); r++ {
+				copy(z, sums[r*k:])
+				block[r].local[at] = m.Label.predictionFor(z, block[r].y)
 			}
 		}
 	}
