@@ -175,15 +175,15 @@ pq.write_table(pa.table({
 
 # plain-numbers: numberRows in shortcuts_test.go makes these rows too.
 doubles = [0.1, -2.5, -0.0, float("nan"), float("inf"), -float("inf"), 1e-8, 0.1 + 0.2, 1234567.125, 2.0**53 + 2, 3]
-rows = range(1500)
-sums = [1.0 + i % 9 for i in rows]
+numbers = range(1500)
+sums = [1.0 + i % 9 for i in numbers]
 columns = {
-    "double": pa.array([doubles[i % 11] for i in rows] + [None], pa.float64()),
-    "single": pa.array([[0.1, -(2.0**24), 1.5][i % 3] for i in rows] + [None], pa.float32()),
-    "integer": pa.array([[7, -3, None, 10**15 - 1, 2**53 + 1][i % 5] for i in rows] + [None]),
-    "decimal": pa.array([f"{i % 4}.25" for i in rows] + [None]).cast(pa.decimal128(9, 3)),
-    "id": pa.array([77.0 + i % 6 for i in rows] + [None]),
+    "double": pa.array([doubles[i % 11] for i in numbers] + [None], pa.float64()),
+    "single": pa.array([[0.1, -(2.0**24), 1.5][i % 3] for i in numbers] + [None], pa.float32()),
+    "integer": pa.array([[7, -3, None, 10**15 - 1, 2**53 + 1][i % 5] for i in numbers] + [None]),
+    "decimal": pa.array([f"{i % 4}.25" for i in numbers] + [None]).cast(pa.decimal128(9, 3)),
+    "id": pa.array([77.0 + i % 6 for i in numbers] + [None]),
     "sum": pa.array([*sums, sum(sums)]),
-    "paid": pa.array([i % 2 for i in rows] + [None], pa.int8()),
+    "paid": pa.array([i % 2 for i in numbers] + [None], pa.int8()),
 }
 pq.write_table(pa.table(columns), "plain-numbers.parquet")
