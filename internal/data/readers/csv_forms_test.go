@@ -59,6 +59,22 @@ func TestCSVForms(t *testing.T) {
 	}
 }
 
+func TestCodesWithADecimalCommaMatchTheirCategories(t *testing.T) {
+	s := datatest.SchemaOf(t, `{"name":"s","unit":"row","label":"paid","columns":[
+		{"name":"size","kind":"category","categories":["3","4","5","5,0","6.0"]},
+		{"name":"paid","kind":"boolean"}]}`)
+	const text = "size;paid\n4,0;1\n5,0;0\n6,0;1\n3;0\n"
+	var got []float64
+	_, err := readers.CSV{DecimalComma: true}.Read(strings.NewReader(text), "v.csv", s,
+		func(_ int, row schemas.Row) error {
+			got = append(got, row[0])
+			return nil
+		})
+	if want := []float64{1, 3, 4, 0}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}
+
 func TestCSVFormsRefused(t *testing.T) {
 	s, good := datatest.Visits(t), "31,12.5,Tue,TRUE,a,FALSE\n"
 	whole := datatest.Gzip(t, visitsHeader+strings.Repeat(good, 1000))

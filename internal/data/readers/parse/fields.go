@@ -248,6 +248,12 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 		return f.parseLabel(schemas.Composed(text))
 	case c.Kind == schemas.Boolean && f.labels.yes != "" && c.Name == s.Label:
 		return f.labels.read(schemas.Composed(text))
+	case c.Kind == schemas.Category && dialects.HasDecimalComma(f.numbers[k].form):
+		// pandas writes the code 4 as 4,0 if its column has missing values.
+		whole, found := strings.CutSuffix(text, ",0")
+		if found && schemas.IsInteger(whole) && !slices.Contains(c.Categories, text) {
+			return whole + ".0", nil
+		}
 	case c.Kind != schemas.Category && !utf8.ValidString(text):
 		return "", validate.ErrEncoding
 	}

@@ -116,7 +116,8 @@ func TestOneIDFindsAllKindsOfOwnerColumns(t *testing.T) {
 		column     schemas.Column
 		his, other []float64
 	}{
-		{schemas.Column{Hashed: true}, []float64{schemas.HashOwner("77"), schemas.HashOwner("77.0")},
+		{schemas.Column{Hashed: true},
+			[]float64{schemas.HashOwner("77"), schemas.HashOwner("77.0"), schemas.HashOwner("77,0")},
 			[]float64{schemas.HashOwner("770"), schemas.HashOwner("077"), schemas.HashOwner("77.5"), 77}},
 		{schemas.Column{Min: 1, Max: 1000}, []float64{77}, []float64{78, 770}},
 		{schemas.Column{Categories: []string{"7", "77.0", "u77"}}, []float64{2}, []float64{1, 3}},

@@ -43,7 +43,7 @@ func (p Person) Has(value float64) bool {
 }
 
 // wholeNumber matches an integer such as 77. It also matches 77.0, because pandas writes integers
-// in that form if their column has missing values.
+// in that form if their column has missing values. With decimal commas, it writes 77,0.
 var wholeNumber = regexp.MustCompile(`^(-?\d+)(\.0+)?$`)
 
 // Named returns the Person with the given id. An id that starts with schemas.SessionPrefix names a
@@ -54,7 +54,9 @@ func Named(id string) (Person, error) {
 	}
 	who := Person{schemas.HashOwner(id), schemas.HashOwner(schemas.FoldedID(id))}
 	if m := wholeNumber.FindStringSubmatch(id); m != nil {
-		who = append(who, schemas.HashOwner(m[1]), schemas.HashOwner(m[1]+".0"))
+		for _, fraction := range []string{"", ".0", ",0"} {
+			who = append(who, schemas.HashOwner(m[1]+fraction))
+		}
 		if n, err := strconv.ParseUint(m[1], 10, 32); err == nil {
 			who = append(who, records.NumberedCustomer(float64(n)))
 		}
