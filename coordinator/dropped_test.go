@@ -50,7 +50,10 @@ func TestALateNodeHearsThatADroppedRoundIsTooOld(t *testing.T) {
 		id := attempt.Of(key)
 		ends := attemptOutcomes(&s, "a", []*choirv1.RoundKey{key})
 		if !isClosedTo(&s, id, "a") || lostByRestore(&s, id) > 0 || len(ends) != 1 || !ends[0].Closed {
-			t.Error("the round is not over, or is blamed on a restore")
+			t.Fatal("the round is not over, or is blamed on a restore")
+		}
+		if !ends[0].Unknown {
+			t.Error("the reply claims to know the outcome")
 		}
 		service := nodesService{Coordinator: j.member("c1").Coordinator}
 		out := service.outcome(&s, id, "a", state.Digest{})

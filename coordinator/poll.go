@@ -224,8 +224,8 @@ func attemptOutcomes(
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.KeepsUpdate(r, node)})
 		} else if j.HasDropped(k.Round) {
 			// The round is so old that it was dropped from the job's history, so its outcome is
-			// unknown. To be safe, report that the node's update was used.
-			out = append(out, &choirv1.RoundEnd{Key: k, Closed: true})
+			// unknown.
+			out = append(out, &choirv1.RoundEnd{Key: k, Closed: true, Unknown: true})
 		}
 	}
 	return out

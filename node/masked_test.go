@@ -57,6 +57,19 @@ func (m *member) files(pattern string) []string {
 	return fedtest.Must(filepath.Glob(filepath.Join(m.dir, pattern)))
 }
 
+func TestMaskedUpdateOfADroppedRoundHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		a := c.open(c.task(1, 1, 1), stepUnmask, all...)
+		end := &choirv1.RoundEnd{Key: a.Key, Closed: true, Unknown: true}
+		all[0].handlePollReply(t.Context(), &choirv1.PollRequest{},
+			&choirv1.PollReply{Ended: []*choirv1.RoundEnd{end}})
+		if s := fedtest.Must(all[0].Status()); s.Sent[0].Outcome != OutcomeUnknown {
+			t.Errorf("%+v", s.Sent[0])
+		}
+	})
+}
+
 // Three nodes send masked updates, and the sum is exact. Each node owner can see the group's
 // members and whether the update was counted.
 func TestMaskedRound(t *testing.T) {

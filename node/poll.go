@@ -122,11 +122,14 @@ func (n *Node) handlePollReply(
 	n.sessions.AckDeclines(req.Declined)
 	n.updatePermission(req, reply)
 	for _, e := range reply.Ended {
-		outcome := OutcomeUncounted
-		if e.Closed {
-			outcome = OutcomeCounted
+		switch {
+		case e.Unknown:
+			n.outbox.SettleMasked(e.Key, OutcomeUnknown, protocol.RoundTooOld)
+		case e.Closed:
+			n.outbox.SettleMasked(e.Key, OutcomeCounted, "")
+		default:
+			n.outbox.SettleMasked(e.Key, OutcomeUncounted, "")
 		}
-		n.outbox.SettleMasked(e.Key, outcome, "")
 	}
 	n.member.UpdateRoster(ctx, reply)
 	n.officers.Update(reply.Officers)

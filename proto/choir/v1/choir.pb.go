@@ -3663,7 +3663,10 @@ type RoundEnd struct {
 	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// True if the round closed and its accepted updates were aggregated. False if the attempt was
 	// abandoned, or if a masked round closed without this node's update.
-	Closed        bool `protobuf:"varint,2,opt,name=closed,proto3" json:"closed,omitempty"`
+	Closed bool `protobuf:"varint,2,opt,name=closed,proto3" json:"closed,omitempty"`
+	// True if the round is too old for its outcome to be known. closed is then true as well, so that
+	// the node keeps the strategy state of an update that may have been counted.
+	Unknown       bool `protobuf:"varint,3,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3708,6 +3711,13 @@ func (x *RoundEnd) GetKey() *RoundKey {
 func (x *RoundEnd) GetClosed() bool {
 	if x != nil {
 		return x.Closed
+	}
+	return false
+}
+
+func (x *RoundEnd) GetUnknown() bool {
+	if x != nil {
+		return x.Unknown
 	}
 	return false
 }
@@ -22253,10 +22263,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tLogPrefix\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x12\n" +
-	"\x04path\x18\x03 \x03(\fR\x04path\"H\n" +
+	"\x04path\x18\x03 \x03(\fR\x04path\"b\n" +
 	"\bRoundEnd\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
-	"\x06closed\x18\x02 \x01(\bR\x06closed\"=\n" +
+	"\x06closed\x18\x02 \x01(\bR\x06closed\x12\x18\n" +
+	"\aunknown\x18\x03 \x01(\bR\aunknown\"=\n" +
 	"\rUploadAddress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"<\n" +
