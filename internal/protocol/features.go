@@ -264,4 +264,6 @@ const (
 	AlertCodes Feature = V7
 	// LocalNodes records the nodes in a coordinator's own directory, which hide no other node.
 	LocalNodes Feature = V7
+	// RestoredTokens makes a restore from backup revoke the tokens that could still admit a machine.
+	RestoredTokens Feature = V7
 )

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -75,6 +76,10 @@ func (t *transition) restoreCluster(c *choirv1.RestoreCluster) error {
 	t.Coordinators, t.Voters, t.Joins = []Coordinator{own}, t.index, nil
 	t.Restored = Restoration{Numbers: append(slices.Clone(t.Restored.Numbers), r.Number),
 		Record: c.Record}
+	// A token may have been used or revoked after the backup was made.
+	if protocol.RestoredTokens.In(t.Speaks()) {
+		t.revokeUnusedTokens()
+	}
 	t.record(r)
 	for _, name := range slices.Sorted(maps.Keys(t.Jobs)) {
 		if err := t.restoreJob(name, r.Number); err != nil {

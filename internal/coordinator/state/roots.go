@@ -144,6 +144,8 @@ func (t *transition) rotateRoot(c *choirv1.RotateRoot) error {
 	for i, e := range c.Coordinators {
 		t.Coordinators[i].Chain, t.Coordinators[i].Issuer = e.Chain, e.Issuer
 	}
+	// Tokens contain the old key's fingerprint. A machine that joined with one would therefore still
+	// trust anybody who has the old key.
 	if c.Retire {
 		t.revokeUnusedTokens()
 	}
@@ -166,25 +168,6 @@ func (t *transition) coordinatorKeys() (map[string]audit.Keys, error) {
 		out[v.Name] = keys
 	}
 	return out, nil
-}
-
-// revokeUnusedTokens revokes all unused join tokens when the old root key is retired. The tokens
-// contain the old key's fingerprint. A machine that joined with such a token would therefore still
-// trust anybody who has the old key.
-func (t *transition) revokeUnusedTokens() {
-	for id, token := range t.DeviceTokens.All() {
-		if token.Node == "" {
-			token.Revoked = true
-			t.putToken(id, token)
-		}
-	}
-	t.Tokens = maps.Clone(t.Tokens)
-	for id, token := range t.Tokens {
-		if token.Node == "" && !token.Revoked {
-			token.Revoked = true
-			t.Tokens[id] = token
-		}
-	}
 }
 
 // renewCoordinator replaces a coordinator's certificates with new ones issued by the current root,

@@ -177,3 +177,20 @@ func (t *transition) revokeToken(c *choirv1.RevokeToken) error {
 	t.record(&audit.TokenRevoked{ID: c.Id})
 	return nil
 }
+
+// revokeUnusedTokens revokes all unused tokens and all multi-use tokens.
+func (t *transition) revokeUnusedTokens() {
+	for id, token := range t.DeviceTokens.All() {
+		if token.Node == "" {
+			token.Revoked = true
+			t.putToken(id, token)
+		}
+	}
+	t.Tokens = maps.Clone(t.Tokens)
+	for id, token := range t.Tokens {
+		if token.Node == "" && !token.Revoked {
+			token.Revoked = true
+			t.Tokens[id] = token
+		}
+	}
+}

@@ -90,6 +90,7 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	}
 	fmt.Fprintln(t.Err, "if any recalls or erasures were ordered after the backup was taken, order "+
 		"them again; choir cluster nodes shows the recalls that nodes have on record")
+	fmt.Fprintln(t.Err, "unused tokens and invitations are revoked; create new ones")
 	return c.PrintResult(t, t.Err, map[string]any{"cluster": r.Cluster, "number": r.Number,
 		"records": r.Records, "lost": r.Lost},
 		"restored federation %s (restore %d, %d records); removed coordinators: %s\nstart the new "+
