@@ -174,7 +174,7 @@ func (externalBackend) open(
 		program = programs.predictions.of(code)
 		release = programs.predictions.hold(program)
 	}
-	session, err := w.session(program, m, t.Key.GetRound())
+	session, err := w.session(program, m, t.Key.GetRound(), w.taskKey())
 	if err != nil {
 		release()
 		return nil, err
@@ -217,5 +217,6 @@ func (r externalBackend) update(
 	if err != nil {
 		return u, err
 	}
-	return u, r.w.StrategyState.savePersonal(s.Job(), work.Round, s.Personal, s.Erasable)
+	return u, r.w.StrategyState.savePersonal(s.Job(), work.Round, s.Personal, s.Erasable,
+		r.w.taskKey())
 }

@@ -13,9 +13,10 @@ import (
 type statePart string
 
 const (
-	// personalPart holds the tensors that stay on this node, and a Flower client's state.
+	// personalPart holds the tensors that stay on this node.
 	personalPart statePart = "personal-"
-	// erasablePart holds task.state. It may contain rows, so DropAll destroys it.
+	// erasablePart holds task.state or a Flower client's context.state. It may contain rows, so
+	// DropAll destroys it, and it is sealed with the key of the job's table.
 	erasablePart statePart = "trainer-"
 )
 
@@ -28,14 +29,16 @@ func (p statePart) previousFile(job string) string { return string(p) + "previou
 // loadPersonal returns the trainer's state from which the given round starts. If round is 0, it
 // returns the latest state. A round may be repeated after a crash or a failed attempt, and it then
 // starts from the same state as the first time.
-func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
+func (c *StrategyState) loadPersonal(job string, round uint64, key tableKey) ([]byte, error) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	personal, err := c.loadPart(personalPart, job, round)
+	personal, personalErr := c.loadPart(personalPart, job, round)
+	erasable, erasableErr := c.loadPart(erasablePart, job, round)
+	c.mu.Unlock() // the table's key may wait for an import
+	err := errors.Join(personalErr, erasableErr)
 	if err != nil {
 		return nil, err
 	}
-	erasable, err := c.loadPart(erasablePart, job, round)
+	erasable, err = key.open(job, erasable)
 	return append(personal, erasable...), err
 }
 
@@ -54,15 +57,21 @@ func (c *StrategyState) loadPart(p statePart, job string, round uint64) ([]byte,
 
 // savePersonal stores the trainer's state after a round. The given number of bytes at its end are
 // the erasable part, which is not stored if rows were erased during the round.
-func (c *StrategyState) savePersonal(job string, round uint64, state []byte, erasable int) error {
+func (c *StrategyState) savePersonal(
+	job string, round uint64, state []byte, erasable int, key tableKey,
+) error {
+	split := len(state) - erasable
+	sealed, err := key.seal(job, state[split:])
+	if err != nil {
+		return err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	split := len(state) - erasable
-	err := c.savePart(personalPart, job, round, state[:split])
+	err = c.savePart(personalPart, job, round, state[:split])
 	if err != nil || c.stale || c.staleTaskState {
 		return err
 	}
-	return c.savePart(erasablePart, job, round, state[split:])
+	return c.savePart(erasablePart, job, round, sealed)
 }
 
 // savePart also keeps the part's content from before the round, in case the round is repeated.

@@ -18,13 +18,13 @@ func checkEmptiesTaskState(t *testing.T, drop func(*StrategyState) (func(), erro
 	}
 	save := func(round uint64, tensors, state string) {
 		t.Helper()
-		if err := c.savePersonal("job", round, []byte(tensors+state), len(state)); err != nil {
+		if err := c.savePersonal("job", round, []byte(tensors+state), len(state), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	check := func(round uint64, want string) {
 		t.Helper()
-		if got, err := c.loadPersonal("job", round); err != nil || string(got) != want {
+		if got, err := c.loadPersonal("job", round, nil); err != nil || string(got) != want {
 			t.Errorf("round %d starts from %q, %v; want %q", round, got, err, want)
 		}
 	}

@@ -149,9 +149,9 @@ var ErrNoTrainer = refusal.New(
 // session opens a session for an external model in the trainer program p. It also gives the session
 // the model's personal tensors, which are the parameters that never leave this node.
 func (w *Trainer) session(
-	p *outside.Program, m *model.Model, round uint64,
+	p *outside.Program, m *model.Model, round uint64, key tableKey,
 ) (*outside.Session, error) {
-	personal, err := w.StrategyState.loadPersonal(m.External.Job, round)
+	personal, err := w.StrategyState.loadPersonal(m.External.Job, round, key)
 	if err != nil {
 		return nil, err
 	}

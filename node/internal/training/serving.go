@@ -38,7 +38,7 @@ func (w *Trainer) Runnable(
 	code := predictors.copies.codeOf(m)
 	program := predictors.of(code)
 	program.Refresh() // a release that names no code may come from a replaced file
-	s, err := w.session(program, m, 0)
+	s, err := w.session(program, m, 0, w.currentKey(m.Schema))
 	if err != nil {
 		return nil, err
 	}
