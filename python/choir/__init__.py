@@ -435,6 +435,24 @@ def _stored(tensor):
     return kind, shape, tensor.tobytes()
 
 
+def _shape(value):
+    """Returns the shape of a tensor or of a list of numbers, and None for anything else."""
+    if hasattr(value, "shape"):
+        return tuple(value.shape)
+    is_flat = isinstance(value, (list, array.array)) and all(isinstance(v, (int, float)) for v in value)
+    return (len(value),) if is_flat else None
+
+
+def _same_values(a, b):
+    """Reports whether two tensors of one shape are equal in float32."""
+    def single(tensor):
+        if hasattr(tensor, "detach"):
+            return tensor.float()
+        return sys.modules["numpy"].asarray(tensor, "float32") if hasattr(tensor, "dtype") else tensor
+
+    return _stored(single(a))[2] == _stored(single(b))[2]
+
+
 def _digest(tensor):
     return hashlib.sha256(_stored(tensor)[2]).hexdigest()
 
@@ -957,7 +975,32 @@ class _Tensors:
         if "train" not in _given:
             raise ValueError("no function is decorated with @choir.trainer")
         self._verified = None  # the loop may change frozen tensors by mistake
-        return _given["train"](self.model, rows, task)
+        result = _given["train"](self.model, rows, task)
+        for part in [result, *result] if isinstance(result, tuple) else [result]:
+            if part is not self.model:
+                self._refuse_copy(part)
+        return result
+
+    def _refuse_copy(self, returned):
+        """Raises if the loop has returned weights that the model lacks, because they would be lost."""
+        if hasattr(returned, "state_dict"):
+            returned = returned.state_dict()
+        elif hasattr(returned, "get_weights"):
+            returned = returned.get_weights()
+        if not isinstance(returned, (dict, list, tuple)) and not getattr(returned, "shape", ()):
+            return
+        tensors = self.tensors()
+        if not isinstance(returned, dict):
+            listed = returned if isinstance(returned, (list, tuple)) else [returned]
+            if list(map(_shape, listed)) != list(map(_shape, tensors.values())):
+                return
+            returned = dict(zip(tensors, listed))
+        for name, tensor in tensors.items():
+            copy = returned.get(name)
+            shape = _shape(copy)
+            if shape is not None and shape == _shape(tensor) and not _same_values(copy, tensor):
+                raise ValueError(f"the trainer returned a copy of the weights in which {name} differs "
+                                 "from the model; train the model in place, or load the copy into it")
 
     def evaluate(self, task):
         return _given["evaluate"](self.model, task) if "evaluate" in _given else (0, None, 0)
@@ -1838,8 +1881,7 @@ def _train(adapter, file, rows, task):
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
              "corrected": task.corrected, "local_steps": task.local_steps, **_metrics(task),
-             "read_rounds": Task._rounds_read,
-             "erasable": 0 if isinstance(adapter, _Flower) else len(adapter.state)}
+             "read_rounds": Task._rounds_read, "erasable": len(adapter.state)}
     return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
 
 

@@ -176,6 +176,9 @@ func flowerRound(
 	if !maps.Equal(metrics, map[string]int64{"train.sum.0": 2.5e6, "train.sum.1": 1e6}) {
 		t.Errorf("its metrics are %v", metrics)
 	}
+	if s.Erasable != len(s.Personal) {
+		t.Errorf("an erasure destroys %d of the state's %d bytes", s.Erasable, len(s.Personal))
+	}
 	return params, s.Personal
 }
 
