@@ -209,7 +209,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		HistoryRows:     n.trainer.Examples.HistoryRows,
 		RememberedBytes: limits.RecentPredictionBytes(),
 		RequestBytes:    limits.RequestBytes(),
-		Personal:        n.personalAdjuster, Encode: n.encoders.EncodeRows,
+		Personal:        n.personalModel, Encode: n.encoders.EncodeRows,
 		TrainingSample: n.trainingSample, Histories: n.trainer.Examples.Histories, Recorder: logTo,
 		Personalises: func(m *model.Model) bool { return n.adapter.Allows(m) },
 		FixedMix:     n.cfg.Personalise != nil && !*n.cfg.Personalise})

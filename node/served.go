@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
+	"choir.example/node/internal/inference"
 	"choir.example/node/internal/releases"
 )
 
@@ -43,11 +44,10 @@ func sortedByModel(byModel map[string]*schemas.Schema) (all []*schemas.Schema) {
 	return all
 }
 
-// personalAdjuster returns a function that adjusts a served release's outputs with the node's
-// personal model. It returns nil if there is no personal model for the release.
-func (n *Node) personalAdjuster(release *model.Model) func([]schemas.Row, []float32) {
+// personalModel returns a served release's personal model, or nil if it has none.
+func (n *Node) personalModel(release *model.Model) inference.PersonalModel {
 	if own := n.adapter.Of(release); own != nil {
-		return own.Adjust
+		return own
 	}
 	return nil
 }

@@ -80,14 +80,12 @@ func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schem
 	bins, margins := make([]uint8, len(m.Columns)), make([]float32, 2*k)
 	residual, local := margins[:k], margins[k:]
 	for i, row := range rows {
-		unfamiliar := false
+		if !m.Adapts(row) {
+			continue
+		}
 		for j := range m.Columns {
 			c := &m.Columns[j]
 			bins[j] = c.bin(float32(row[c.At]))
-			unfamiliar = unfamiliar || c.Unfamiliar.has(float32(row[c.At]))
-		}
-		if unfamiliar {
-			continue
 		}
 		b, out := blendOf(row), outputs[i*width:][:width]
 		clear(residual)

@@ -10,6 +10,16 @@ import (
 // A category is unfamiliar if the release knows it and the node's training rows lack it. The node's
 // trees would treat it as a missing value, so such rows keep the release's prediction.
 
+// Adapts reports whether Adjust applies to a row, which must have no unfamiliar category.
+func (m *Model) Adapts(row schemas.Row) bool {
+	for j := range m.Columns {
+		if c := &m.Columns[j]; c.Unfamiliar.has(float32(row[c.At])) {
+			return false
+		}
+	}
+	return true
+}
+
 // valueSet is a bit set of the values of a category, boolean or id column.
 type valueSet []byte
 

@@ -66,9 +66,9 @@ type Deps struct {
 	// RequestBytes is the memory budget for requests in progress. Requests wait until enough of it
 	// is free. A request that needs more than three times the budget is rejected. 0 means no limit.
 	RequestBytes int64
-	// Personal returns a function that converts a served release's outputs into those of its
-	// personal model. It returns nil if the release has no personal model. The field may be nil.
-	Personal func(release *model.Model) func(rows []schemas.Row, outputs []float32)
+	// Personal returns a served release's personal model, or nil if it has none. The field may be
+	// nil.
+	Personal func(release *model.Model) PersonalModel
 	// Personalises reports whether a basket recommender may use the node's own popularity and the
 	// items that its release lacks. If the field is nil, it may not.
 	Personalises func(release *model.Model) bool

@@ -255,7 +255,8 @@ func (s *Server) predict(
 			return nil, newRequestError(failedOutputs, err)
 		}
 	}
-	if q.Adjust, err = s.personalAdjuster(answer, req, space.read, mix, caller); err != nil {
+	q.Adjust, err = s.personalAdjuster(answer, req, space.read, mix, caller, &warnings)
+	if err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}
 	q.Ranker = m.ranker(ctx, rows, space.lists, !answer.personal, options)

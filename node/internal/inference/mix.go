@@ -44,14 +44,11 @@ func (m *release) mixOf(t historycache.Totals) *servedMix {
 	return &servedMix{mix, !t.IsEmpty()}
 }
 
-// adjuster returns the function that converts the model's outputs into the mix's. It returns nil if
-// the model serves alone.
-func (x *servedMix) adjuster() func([]schemas.Row, []float32) {
-	if x == nil || !x.hasTotals {
-		return nil
-	}
-	return x.Adjust
-}
+// adjusts reports whether the mix changes the model's outputs. x may be nil.
+func (x *servedMix) adjusts() bool { return x != nil && x.hasTotals }
+
+// Adapts implements PersonalModel. A mix applies to every row.
+func (*servedMix) Adapts(schemas.Row) bool { return true }
 
 // addWindow adds the intervals to a regression's outputs, unless the release has quantile outputs.
 // x may be nil.
@@ -104,7 +101,7 @@ func (s *Server) MixWeights(name string) (*forecast.Weights, error) {
 		return nil, nil
 	}
 	x, err := m.mix()
-	if x.adjuster() == nil {
+	if !x.adjusts() {
 		return nil, err
 	}
 	return new(x.Weights()), nil

@@ -20,6 +20,14 @@ const (
 	baselineAnswer  = "baseline" // also the parameter that requests the baseline's list
 )
 
+// PersonalModel adapts a release to the node's rows. Its methods may be called concurrently.
+type PersonalModel interface {
+	// Adjust converts the release's outputs for the rows into the personal model's.
+	Adjust(rows []schemas.Row, outputs []float32)
+	// Adapts reports whether Adjust applies to a row, instead of keeping the release's outputs.
+	Adapts(row schemas.Row) bool
+}
+
 // personalAdjuster returns a function that converts the federated model's outputs into those of the
 // personal model. It returns nil if the request should use the federated model.
 //
@@ -28,6 +36,7 @@ const (
 // because a personal model can reveal the node's rows.
 func (s *Server) personalAdjuster(
 	reply *inferReply, req *inferRequest, rows []schemas.Row, mix *servedMix, caller access,
+	warnings *predictor.Warnings,
 ) (func(outputs []float32), error) {
 	switch asked := parameter(req.Parameters, answerParameter); asked {
 	case nil, personalAnswer:
@@ -40,24 +49,46 @@ func (s *Server) personalAdjuster(
 	if caller < predictAccess {
 		return nil, nil
 	}
-	reply.personal = rows != nil && reply.release.histories.usesLocalSales()
-	adjust := s.adjusterOf(reply.release, mix)
-	if adjust == nil || rows == nil {
+	h := reply.release.histories
+	reply.personal = rows != nil && h.usesLocalSales() && !h.allowStale.Load()
+	own := s.personalOf(reply.release, mix)
+	if own == nil || rows == nil {
 		return nil, nil
 	}
-	reply.personal = true
+	unadapted := countUnadapted(own, rows)
+	reply.personal = unadapted < len(rows)
+	if reply.personal && unadapted > 0 {
+		warnings.AddNote(unadaptedNote)
+	}
 	return func(outputs []float32) {
 		start := time.Now()
-		adjust(rows, outputs)
+		own.Adjust(rows, outputs)
 		reply.personalTime += time.Since(start)
 	}, nil
 }
 
-// adjusterOf returns the function that applies a release's mix if it has one, or else its personal
-// model. It returns nil if the release serves alone.
-func (s *Server) adjusterOf(m *release, mix *servedMix) func([]schemas.Row, []float32) {
-	if mix != nil || s.deps.Personal == nil {
-		return mix.adjuster()
+// unadaptedNote is the warning for personal predictions among which some are the federated model's.
+const unadaptedNote = "rows with a category that this node's training rows lack got the federated " +
+	"model's prediction"
+
+// countUnadapted returns the number of rows for which a personal model keeps the release's outputs.
+func countUnadapted(own PersonalModel, rows []schemas.Row) (n int) {
+	for _, row := range rows {
+		if !own.Adapts(row) {
+			n++
+		}
+	}
+	return n
+}
+
+// personalOf returns a release's mix if it has one, or else its personal model. It returns nil if
+// the release serves alone.
+func (s *Server) personalOf(m *release, mix *servedMix) PersonalModel {
+	switch {
+	case mix.adjusts():
+		return mix
+	case mix != nil || s.deps.Personal == nil:
+		return nil
 	}
 	return s.deps.Personal(m.model)
 }

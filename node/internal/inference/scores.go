@@ -51,31 +51,30 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	Reply(w, http.StatusOK, about)
 }
 
-// personalModel returns a function that applies a release's personal model, and an id for that
-// model. The function is nil if there is no personal model. The id is a hash of the model's outputs
-// for a few fixed rows. It therefore stays the same after a restart, but changes when the model is
-// retrained. A mix follows the table as the history features do, so its id never changes.
-func (s *Server) personalModel(
-	m *release, mix *servedMix,
-) (adjust func([]schemas.Row, []float32), id string) {
+// personalModel returns a release's personal model, or nil, and an id for that model. The id is a
+// hash of the model's outputs for a few fixed rows. It therefore stays the same after a restart, but
+// changes when the model is retrained. A mix follows the table as the history features do, so its
+// id never changes.
+func (s *Server) personalModel(m *release, mix *servedMix) (own PersonalModel, id string) {
 	if m.histories.usesLocalSales() {
 		return nil, m.digest + "+local"
 	}
-	if adjust = s.adjusterOf(m, mix); adjust == nil {
+	own = s.personalOf(m, mix)
+	if own == nil {
 		return nil, ""
 	}
 	if mix != nil {
-		return adjust, m.digest + "+mix"
+		return own, m.digest + "+mix"
 	}
 	var rows []schemas.Row
 	for _, x := range []float64{math.NaN(), 0, 1} {
 		rows = append(rows, slices.Repeat(schemas.Row{x}, m.model.Schema.Values()))
 	}
 	outputs := make([]float32, len(rows)*m.model.Network.Outputs())
-	adjust(rows, outputs)
+	own.Adjust(rows, outputs)
 	// binary.Append cannot fail for a slice of float32 values.
 	b, _ := binary.Append([]byte(m.digest), binary.LittleEndian, outputs)
-	return adjust, fmt.Sprintf("%x", sha256.Sum256(b))
+	return own, fmt.Sprintf("%x", sha256.Sum256(b))
 }
 
 var errModelChanged = errors.New("the node has switched to a different release or personal model")
@@ -141,8 +140,12 @@ func (s *Server) scoreBatch(
 	if err != nil {
 		return a, err
 	}
+	var own PersonalModel
 	if q.Model != id && caller >= predictAccess {
-		scorer.Adjust, id = s.personalModel(m, mix)
+		own, id = s.personalModel(m, mix)
+	}
+	if own != nil {
+		scorer.Adjust = own.Adjust
 	}
 	if q.Model != id || id == "" {
 		return a, errModelChanged
@@ -193,6 +196,9 @@ func (s *Server) scoreBatch(
 	a, err = scorer.Score(q, rows, owned)
 	a.Cut = cut
 	a.Notes = append(a.Notes, found.Warnings...)
+	if own != nil && countUnadapted(own, rows) > 0 {
+		a.Notes = append(a.Notes, unadaptedNote)
+	}
 	a.Refused = found.Refused
 	if errors.Is(err, predictor.ErrRequest) {
 		return a, newRequestError(failedOutputs, err)

@@ -58,8 +58,8 @@ func TestScoredRowsLeaveNoTrace(t *testing.T) {
 func TestOneModelScoresAWholeFile(t *testing.T) {
 	s, _ := toyServer(t)
 	personal := func(step float32) {
-		s.deps.Personal = func(*model.Model) func([]schemas.Row, []float32) {
-			return func(_ []schemas.Row, outputs []float32) { outputs[0] += step }
+		s.deps.Personal = func(*model.Model) PersonalModel {
+			return adjustFunc(func(_ []schemas.Row, outputs []float32) { outputs[0] += step })
 		}
 	}
 	row := schemas.Row{30, 100, 0, 1, 0}
@@ -92,7 +92,7 @@ func TestOneModelScoresAWholeFile(t *testing.T) {
 
 func TestAPanicDoesNotBlockScoring(t *testing.T) {
 	s, _ := toyServer(t)
-	s.deps.Personal = func(*model.Model) func([]schemas.Row, []float32) { panic("a bug") }
+	s.deps.Personal = func(*model.Model) PersonalModel { panic("a bug") }
 	func() {
 		defer func() { _ = recover() }() // as net/http does
 		scores(t, s, "personal", schemas.Row{30, 100, 0, 1, 0})

@@ -87,8 +87,8 @@ func TestPersonalPredictionsNeedAToken(t *testing.T) {
 	s, c, predict, full := defaultServer(t)
 	s.Swap(nodetest.Model(t, "toy", 1), 7, [32]byte{})
 	shared := fmt.Sprint(readReply(t, ask(s.http.Handler, "POST", inferPath, nodetest.Request, nil)).Outputs)
-	s.deps.Personal = func(*model.Model) func([]schemas.Row, []float32) {
-		return func(_ []schemas.Row, outputs []float32) { outputs[0] += 3 }
+	s.deps.Personal = func(*model.Model) PersonalModel {
+		return adjustFunc(func(_ []schemas.Row, outputs []float32) { outputs[0] += 3 })
 	}
 	_, personalID := s.personalModel(s.models()["toy"], nil)
 	batch := scoring.EncodeRequest(scoring.Request{Model: personalID}, []schemas.Row{{30, 100, 0, 1, 0}})
