@@ -75,8 +75,8 @@ func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) 
 	if c.Combined("") != nil {
 		return nil, unnamed
 	}
-	// If each shop has its own file, the first shop is the default, unless the model reads a
-	// shop's rows.
+	// If each shop has its own file, the first shop's node makes federated predictions, unless the
+	// model reads a shop's rows.
 	s, err := c.nodeScorer(ctx, t)
 	if err == nil && localnode.NeedsShopRows(s.Schema) {
 		return nil, unnamed
@@ -85,7 +85,19 @@ func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) 
 	if err != nil {
 		return nil, err
 	}
+	c.predictForNoShop(t)
 	return c.oneShopScorer(ctx, t)
+}
+
+// predictForNoShop keeps inputs that may be any shop's away from the default node's personal model
+// and prediction log.
+func (c *Command) predictForNoShop(t *cli.Terminal) {
+	if !c.Shared || !c.NoLog {
+		fmt.Fprintln(t.Err, "choir: no shop is selected, so the node uses the federated model and "+
+			"logs nothing")
+	}
+	c.Shared = true
+	c.NoLog = true
 }
 
 // allShopsScorer returns a scorer that routes rows to all shops that share a combined file.
@@ -191,7 +203,8 @@ func (c *Command) ownRows() (node string, _ *localnode.RowFilter) {
 	return config.Name, own
 }
 
-// checkDefaultNode refuses KEY=VALUE inputs that select no shop, if the model reads a shop's rows.
+// checkDefaultNode handles KEY=VALUE inputs that select no shop. It refuses them if the model reads a
+// shop's rows.
 func (c *Command) checkDefaultNode(ctx context.Context, t *cli.Terminal) error {
 	unnamed := c.RequireChosenNode()
 	if unnamed == nil {
@@ -201,6 +214,7 @@ func (c *Command) checkDefaultNode(ctx context.Context, t *cli.Terminal) error {
 	if err == nil && localnode.NeedsShopRows(s.Schema) {
 		return unnamed
 	}
+	c.predictForNoShop(t)
 	return nil // a model without a schema reads no rows, and the request reports other errors
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/console"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store"
@@ -220,9 +219,9 @@ func (s summary) predictAt() string {
 	return " --node " + s.Nodes[0].Name
 }
 
-// exampleAt is like predictAt for the sample prediction, whose inputs may select no shop.
+// exampleAt is like predictAt for the sample prediction, which is the first node's own.
 func (s summary) exampleAt() string {
-	if len(s.Nodes) > 1 && s.schema != nil && localnode.NeedsShopRows(s.schema) {
+	if len(s.Nodes) > 1 {
 		return " --node " + s.Nodes[0].Name
 	}
 	return s.predictAt()
