@@ -89,7 +89,7 @@ func (m *Model) adjust(
 	for next := 0; next < len(rows); {
 		bins, block = bins[:0], block[:0]
 		for ; next < len(rows) && len(block) < size; next++ {
-			if row := rows[next]; selected(row) && !m.isUnfamiliar(row) {
+			if row := rows[next]; selected(row) && m.Adapts(row) {
 				bins = m.appendBins(bins, row)
 				block = append(block, next)
 			}
@@ -113,15 +113,6 @@ func (m *Model) adjust(
 			b.Interval.apply(out)
 		}
 	}
-}
-
-func (m *Model) isUnfamiliar(row schemas.Row) bool {
-	for j := range m.Columns {
-		if c := &m.Columns[j]; c.Unfamiliar.has(float32(row[c.At])) {
-			return true
-		}
-	}
-	return false
 }
 
 func (m *Model) appendBins(bins []uint8, row schemas.Row) []uint8 {

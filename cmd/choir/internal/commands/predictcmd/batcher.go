@@ -199,7 +199,8 @@ func (b *batcher) send() error {
 		values: emptied(old.values, len(full.rows))}
 	full.ids = scoring.Identifiers{}
 	for k, texts := range b.ids {
-		if name := b.file.Identifiers[k].Name; len(texts) > 0 {
+		if len(texts) > 0 {
+			name := b.file.Identifiers[k].Name
 			full.ids[name] = texts
 			b.ids[k] = emptied(old.ids[name], len(texts))
 		}
