@@ -272,7 +272,7 @@ func (tx *Tx) checkpoint(next *State, wrap *seal.Box, added, removed []entry) er
 				return err
 			}
 		}
-		return errors.Join(putHints(btx, tx.hints), tx.putMeta(btx, root))
+		return errors.Join(putHints(btx, tx.hints), tx.putMeta(btx, wrap, root))
 	})
 	if err != nil {
 		tx.db.breakIfStored(root)
@@ -291,11 +291,11 @@ func putEntry(btx *bbolt.Tx, wrap *seal.Box, e entry) error {
 	return btx.Bucket(bucketDirectory).Put([]byte(slot), wrap.Seal(entryPlace(slot), e.encode()))
 }
 
-func (tx *Tx) putMeta(btx *bbolt.Tx, root []byte) error {
+func (tx *Tx) putMeta(btx *bbolt.Tx, wrap *seal.Box, root []byte) error {
 	meta := btx.Bucket(bucketMeta)
 	err := meta.Put(metaRoot, root)
-	if err == nil && (tx.newSchema || tx.db.journal.grown) {
-		err = meta.Put(metaSchema, tx.db.box.Seal(metaPlace(metaSchema), tx.schema.Encode()))
+	if err == nil && tx.schema != nil && (tx.newSchema || tx.db.journal.grown || tx.destroys) {
+		err = meta.Put(metaSchema, tx.db.sealSchema(wrap, tx.schema))
 	}
 	if err == nil && tx.withCommit != nil {
 		err = tx.withCommit(btx)

@@ -155,10 +155,10 @@ func (db *DB) checkDirectory() error {
 			return damagef("the format version is %q; expected %q", found, layout)
 		}
 		st := &State{}
-		if err := db.loadSchema(btx, st); err != nil {
+		if st.root, err = db.loadRoot(btx); err != nil {
 			return err
 		}
-		if st.root, err = db.loadRoot(btx); err != nil {
+		if err := db.loadSchema(btx, st); err != nil {
 			return err
 		}
 		if err := db.loadDirectory(btx, st); err != nil {

@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/usererr"
 
 	"go.etcd.io/bbolt"
 )
@@ -97,23 +95,6 @@ func decodeRoot(plain []byte) (root, error) {
 	r := canon.NewReader(plain)
 	loaded := root{keyName{r.String(), r.Uint()}, r.Uint(), r.Uint(), r.Uint()}
 	return loaded, r.Close()
-}
-
-func (db *DB) loadSchema(btx *bbolt.Tx, st *State) error {
-	sealed := btx.Bucket(bucketMeta).Get(metaSchema)
-	if sealed == nil {
-		return nil
-	}
-	b, err := db.box.Open(metaPlace(metaSchema), sealed)
-	if err != nil {
-		return usererr.WithKind(fmt.Errorf("schema: %w: the schema is damaged, or was encrypted with "+
-			"keys other than those in the node's directory", err), ErrDamaged)
-	}
-	if st.Schema, err = schemas.Decode(b); err != nil {
-		return err
-	}
-	st.Shape = ShapeOf(st.Schema)
-	return nil
 }
 
 // loadDirectory reads the directory entries into st, and checks that none is missing. The root and

@@ -19,7 +19,8 @@
 //
 // The bbolt file has these buckets:
 //
-//	meta       "layout" (format version); "schema" and "root", encrypted with the data key
+//	meta       "layout" (format version); "root", encrypted with the data key; "schema",
+//	           encrypted with the wrapping key
 //	directory  slot → block, import or value, encrypted with the wrapping key
 //	blobs      id → rows of a block, or a large value, encrypted with its own key
 //	answered   FeedbackKey → place of the block that holds the feedback row

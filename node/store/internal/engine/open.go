@@ -293,9 +293,6 @@ func (db *DB) makeBuckets(key keyName) error {
 // `missing` is the error from opening it; otherwise it is nil.
 func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 	st := &State{}
-	if err := db.loadSchema(btx, st); err != nil {
-		return err
-	}
 	if st.root, err = db.loadRoot(btx); err != nil {
 		return err
 	}
@@ -305,13 +302,16 @@ func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 			return errors.New(
 				"the file is an outdated copy: it still contains rows that were deleted; " +
 					olderCopyHint)
-		case st.sum != 0 || btx.Bucket(oldImports) != nil:
+		case st.sum != 0 || btx.Bucket(oldImports) != nil || db.loadSchema(btx, st) != nil:
 			return usererr.WithKind(cmp.Or(missing, fmt.Errorf("%s does not contain the key for this "+
 				"store; put back the matching key file", KeysFileName)), ErrDamaged)
 		}
 		if err := db.keys.add(st.key); err != nil {
 			return err
 		}
+	}
+	if err := db.loadSchema(btx, st); err != nil {
+		return err
 	}
 	db.lastBlob.Store(st.lastBlob)
 	db.lastPlace.Store(st.lastPlace)

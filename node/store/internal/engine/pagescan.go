@@ -352,15 +352,21 @@ func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 	case len(metaRoot):
 		return s.takeRoot(sealed, flipped)
 	case len(metaSchema):
-		plain, ok := openMaybeFlipped(s.box, metaPlace(metaSchema), sealed, flipped)
-		if ok {
-			s.leafSchema = plain
-		}
-		return ok
+		return s.takeSchema(sealed, flipped)
 	case len(numberedSlot(slotBlock, 0)):
 		return s.takeEntry(key, sealed, false) || flipped &&
 			(flipBack(key, func() bool { return s.takeEntry(key, sealed, false) }) ||
 				s.takeEntry(key, sealed, true))
+	}
+	return false
+}
+
+func (s *pageScanner) takeSchema(sealed []byte, flipped bool) bool {
+	for _, box := range append(slices.Collect(maps.Values(s.wraps)), s.box) {
+		if plain, ok := openMaybeFlipped(box, metaPlace(metaSchema), sealed, flipped); ok {
+			s.leafSchema = plain
+			return true
+		}
 	}
 	return false
 }

@@ -325,7 +325,7 @@ func (s *Salvaged) putDirectory(btx *bbolt.Tx, next *DB) error {
 		}
 	}
 	tx := &Tx{db: next, schema: st.Schema, newSchema: st.Schema != nil}
-	return tx.putMeta(btx, next.sealRoot(st.root))
+	return tx.putMeta(btx, wrap, next.sealRoot(st.root))
 }
 
 // replay applies the intact part of the journal to the salvaged database. If the journal is
