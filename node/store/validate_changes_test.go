@@ -149,6 +149,36 @@ func TestBrokenColumnsAreRefused(t *testing.T) {
 	f.passes(day+"x,1,900000\n", false)
 }
 
+func TestEmptiedCategoriesAreRefused(t *testing.T) {
+	for kind, values := range map[string][2]string{
+		`"category","categories":["card","cash"]`: {"card", "cash"},
+		`"boolean"`:            {"true", "false"},
+		`"id","min":1,"max":9`: {"1", "2"},
+	} {
+		f := &till{forgetful: newForgetful(t)}
+		_, err := f.SetSchema("t", nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"y",
+			"grow":true,"columns":[{"name":"order","kind":"key","key":true},{"name":"y","kind":"boolean"},
+			{"name":"pay","kind":`+kind+`}]}`))
+		f.ok(err)
+		file := func(header string, first, n int, cells [2]string) string {
+			for i := range n {
+				header += fmt.Sprintf("\no%d,%s", first+i, cells[i%2])
+			}
+			return header
+		}
+		const header = "order,y,pay"
+		empty := [2]string{"1,", "0,"}
+		f.passes(file(header, 0, 100, [2]string{"1," + values[0], "0," + values[1]}), false)
+		f.refuses(file(header, 0, 100, empty), "day.csv:2: column pay: all values are empty")
+		f.passes(file("order,y", 100, 40, [2]string{"1", "0"}), false)
+		f.refuses(file(header, 200, 40, empty), "all values are empty")
+		f.passes(file(header, 200, 40, [2]string{"1," + values[0], "0," + values[0]}), false)
+		f.passes(file(header, 300, 4, empty), false)
+		f.passes(file(header, 400, 40, empty), true)
+		f.passes(file(header, 500, 40, empty), false)
+	}
+}
+
 func TestFirstFileFarBelowItsRangeWarns(t *testing.T) {
 	f := newKeyedTill(t)
 	done, err := f.take(orderHeader+f.orders(0, 100, .01), false)

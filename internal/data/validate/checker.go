@@ -68,11 +68,13 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 // Value records the parsed value of a field.
 func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 	switch {
-	case c.Kind != schemas.Numeric, ch.events:
+	case ch.events, c.Kind != schemas.Numeric && !ch.columns[k].categorical:
 	case c.Quantity: // a day of returns or bulk orders is not a change of unit
 	case ch.lines && c.Name == ch.schema.Label: // it is such a quantity
 	case ch.absentIn[k] == ch.row:
 		ch.columns[k].Absent()
+	case ch.columns[k].categorical:
+		ch.columns[k].category(*ch.Line, x)
 	default:
 		ch.columns[k].dates = c.Since != ""
 		ch.columns[k].Number(*ch.Line, x)
@@ -115,6 +117,13 @@ func (ch *Checker) majorityOfPixelsFail() bool {
 // isPixel reports whether a column holds a single pixel of an image.
 func isPixel(s *schemas.Schema, c *schemas.Column) bool {
 	return s.Image != nil && c.Kind == schemas.Numeric && c.Feature() && c.Name != s.Label
+}
+
+// IsCategorical reports whether a column is an input that holds one category, boolean or id. The
+// columns of an event log are no inputs.
+func IsCategorical(s *schemas.Schema, c *schemas.Column) bool {
+	return (c.Kind == schemas.Category || c.Kind == schemas.Boolean || c.Kind == schemas.ID) &&
+		c.Feature() && c.Of == "" && c.Name != s.Label && s.Problem() != schemas.Events
 }
 
 // Identifies reports whether a column holds identifiers, which must not lose any digits.

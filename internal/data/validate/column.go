@@ -20,6 +20,9 @@ type Column struct {
 	firstLine int  // first line on which the column's value is 0 or missing
 	absent    bool // the column was absent from at least one row
 	dates     bool // the numbers are computed from dates, so their unit cannot be wrong
+
+	categorical bool // see IsCategorical
+	categories  int  // number of rows in which a categorical column has a value
 }
 
 // newColumns returns a Column for each column of a schema. Call it before a file widens any range.
@@ -27,6 +30,7 @@ func newColumns(s *schemas.Schema) []Column {
 	columns := make([]Column, len(s.Columns))
 	for k := range s.Columns {
 		columns[k].duration = newDurationLabel(s, &s.Columns[k])
+		columns[k].categorical = IsCategorical(s, &s.Columns[k])
 		if c := &s.Columns[k]; c.Percent {
 			columns[k].percentages.bound = max(math.Abs(c.Min), math.Abs(c.Max))
 		}
@@ -50,6 +54,16 @@ func (c *Column) Number(line int, x float64) {
 		}
 	}
 	c.units.marked = false
+}
+
+// category records a parsed value of a categorical column. NaN means a missing value.
+func (c *Column) category(line int, x float64) {
+	if !math.IsNaN(x) {
+		c.categories++
+		return
+	}
+	c.missing++
+	c.firstLine = cmp.Or(c.firstLine, line)
 }
 
 // Amount records the raw text of a number, including any currency or per cent sign. Call Number

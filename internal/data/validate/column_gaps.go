@@ -1,25 +1,21 @@
 package validate
 
-import (
-	"math"
+import "choir.example/internal/reasons"
 
-	"choir.example/internal/reasons"
-)
-
-// fillRate records how many of a numeric column's rows are filled. A row is filled if its value is
-// neither 0 nor missing.
+// fillRate records how many of a column's rows are filled. A row is filled if its value is neither
+// the number 0 nor missing.
 type fillRate struct{ rows, filled int }
 
 // isEmpty reports whether all values are 0 or missing. It requires at least five rows, because
 // fewer could all be empty by chance.
 func (f fillRate) isEmpty() bool { return f.rows >= 5 && f.filled == 0 }
 
-// checkEmptied returns a warning if a column that used to have numbers is now all 0 or missing.
+// checkEmptied returns a warning if a column that used to have values is now all 0 or missing.
 // Otherwise it returns nil. `open` is the number of rows that have no label yet. Such rows are not
 // counted, because they may legitimately lack other values too.
 func (p *History) checkEmptied(c *Column, open int) *Warning {
-	if c.magnitudes.n > 0 || c.magnitudes.zeros+c.missing-open < minHistory || p.wasEmpty ||
-		p.currentFill.isEmpty() {
+	if c.magnitudes.n+c.categories > 0 || c.magnitudes.zeros+c.missing-open < minHistory ||
+		p.wasEmpty || p.currentFill.isEmpty() {
 		return nil
 	}
 	// Warn only if the column was usually filled in earlier imports. A column that was often empty,
@@ -28,20 +24,25 @@ func (p *History) checkEmptied(c *Column, open int) *Warning {
 	// The earlier imports must also have supplied at least minHistory values. A value that repeats
 	// in consecutive rows, such as a day's rainfall, counts only once, because the repeats are not
 	// independent evidence.
-	if 2*p.fill.filled < p.fill.rows || p.since.all().runs+p.before.all().runs < minHistory {
+	runs := p.since.all().runs + p.before.all().runs + p.categoryRuns
+	if 2*p.fill.filled < p.fill.rows || runs < minHistory {
 		return nil
 	}
 	w := &Warning{Kind: Emptied, Level: Possible, Line: c.firstLine, Hint: "check how the file was " +
 		"exported",
 		Message: "all values are 0 or empty, which was not the case in any earlier import"}
+	if 10*p.fill.filled >= 9*p.fill.rows {
+		w.Level = Likely
+	}
+	if c.categorical {
+		w.Message = "all values are empty, which was not the case in any earlier import"
+		return w
+	}
 	// The warning is cleared once enough of the empty rows have been given a non-zero value.
 	// Correct data may contain zeros too. So estimate from earlier imports how many of these rows
 	// should be non-zero, and require half that number.
 	rows := (c.magnitudes.zeros + c.missing - open) * p.fill.filled / (2 * p.fill.rows)
 	w.Pending = Pending{Rows: rows, Small: true}
-	if 10*p.fill.filled >= 9*p.fill.rows {
-		w.Level = Likely
-	}
 	return w
 }
 
@@ -91,6 +92,7 @@ func (p *History) checkTooSmall(file *histogram) *Warning {
 			"convert the numbers to that unit"}
 }
 
-func (f *fillRate) observe(x float64) {
-	f.rows, f.filled = f.rows+1, f.filled+oneIf(math.Abs(x) > 0)
+func (f *fillRate) observe(filled bool) {
+	f.rows++
+	f.filled += oneIf(filled)
 }

@@ -114,6 +114,10 @@ type History struct {
 	// column.
 	wasEmpty bool
 	absent   bool // some rows of the current import lacked the column
+
+	// categoryRuns counts the values of a categorical column that differ from the preceding one.
+	categoryRuns int
+	lastCategory float64
 }
 
 // importsToSettle is the number of imports after which a confirmed jump in scale counts as
@@ -153,8 +157,22 @@ func (p *History) Number(x float64, arrived int64) {
 	}
 	if p.target != nil && !(p.absent && math.IsNaN(x)) {
 		p.target.observe(0, x)
-		p.fill.observe(x)
-		p.currentFill.observe(x)
+		p.fill.observe(math.Abs(x) > 0)
+		p.currentFill.observe(math.Abs(x) > 0)
+	}
+}
+
+// Category is like Number for a categorical column (see IsCategorical).
+func (p *History) Category(x float64) {
+	filled := !math.IsNaN(x)
+	if p.absent && !filled {
+		return
+	}
+	p.fill.observe(filled)
+	p.currentFill.observe(filled)
+	if filled && x != p.lastCategory {
+		p.categoryRuns++
+		p.lastCategory = x
 	}
 }
 

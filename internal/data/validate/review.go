@@ -55,8 +55,8 @@ const (
 	Formulas              // a workbook's formulas were never calculated
 	Notation              // values are ambiguous and may have been misread
 	Keys                  // different rows may have the same value in the key column
-	Emptied               // all numbers of a column are now 0 or missing
-	Dates                 // day and month may be swapped
+	Emptied               // all values of a column are now 0 or missing
+	Dates                 // day and month may be swapped, or the zone is unclear
 	Spelling              // an id may be written both as 77 and as 77.0
 	Negative              // a label that is a duration is negative
 )

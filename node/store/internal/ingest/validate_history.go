@@ -50,6 +50,7 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 	var rows engine.Rows
 	sample, numbers := sampleBlocks(sn.State()), numberColumns(schema, sn.State().Shape)
 	ids := idColumns(schema, sn.State().Shape)
+	categories := categoricalColumns(schema, sn.State().Shape)
 	for _, r := range slices.Backward(sn.State().Imports) {
 		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= minHistoryRows {
 			continue
@@ -60,7 +61,7 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 		for _, b := range sample[r.ID] {
 			// Skip a block that cannot be read, so that damage to old rows does not make a new
 			// import fail.
-			if len(numbers)+len(ids) == 0 || sn.ReadBlock(b, &rows) != nil {
+			if len(numbers)+len(ids)+len(categories) == 0 || sn.ReadBlock(b, &rows) != nil {
 				continue
 			}
 			rows.DeleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
@@ -72,6 +73,11 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 			for name, at := range ids {
 				for past, i := all[name], 0; i < rows.Len(); i++ {
 					past.Hash(rows.Row(i)[at])
+				}
+			}
+			for name, at := range categories {
+				for past, i := all[name], 0; i < rows.Len(); i++ {
+					past.Category(rows.Row(i)[at])
 				}
 			}
 			read += rows.Len()
@@ -108,6 +114,17 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	}
 	for k := range schema.Columns {
 		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" && !c.Quantity {
+			all[c.Name] = sh.Columns[c.Name][0]
+		}
+	}
+	return all
+}
+
+// categoricalColumns is like numberColumns for categorical inputs.
+func categoricalColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
+	all := map[string]int{}
+	for k := range schema.Columns {
+		if c := &schema.Columns[k]; validate.IsCategorical(schema, c) {
 			all[c.Name] = sh.Columns[c.Name][0]
 		}
 	}
