@@ -33,7 +33,7 @@ type Options struct {
 	Variants bool `json:"variants,omitempty"`
 	DryRun   bool `json:"dry_run,omitempty"`
 	// Unattended is true if nobody reads which columns were guessed. A guess must then not add an
-	// attribute to an existing catalogue, because the key may be misspelt.
+	// attribute to the catalogue, because the key may be misspelt.
 	Unattended bool `json:"-"`
 }
 
@@ -165,15 +165,17 @@ func (r *reader) guess() error {
 	return nil
 }
 
-// checkAttributes returns an error if a guess would add an attribute to an existing catalogue.
+// checkAttributes returns an error if a guess would add an attribute to the catalogue. A catalogue
+// without titles and attributes accepts those with usual names.
 func (r *reader) checkAttributes(guessed *roles) error {
-	known := r.guesser.known
-	isFirst := r.options.Replace || len(known.Attributes) == 0 && !known.HasTitleColumn
-	if isFirst || r.options.Columns.Attributes != nil {
+	if r.options.Replace || r.options.Columns.Attributes != nil {
 		return nil
 	}
+	known := r.guesser.known
+	isFirst := len(known.Attributes) == 0 && !known.HasTitleColumn
 	for _, a := range guessed.attributes {
-		if !slices.Contains(known.Attributes, a.name) {
+		isUsual := isFirst && hasWord(a.name, attributeWords)
+		if !isUsual && !slices.Contains(known.Attributes, a.name) {
 			return columnsError(fmt.Errorf("the catalogue has no attribute %s; it has %s",
 				schemas.Quoted(guessed.header[a.column]),
 				cmp.Or(strings.Join(known.Attributes, ", "), None)))

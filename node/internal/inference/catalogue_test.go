@@ -150,6 +150,17 @@ func TestAMisspeltKeyDoesNotBecomeAnAttribute(t *testing.T) {
 	s.wantOnly(`"only":"category=k3","not":"brand=b1"`, "i13 i23 i3")
 }
 
+func TestTheFirstPostGuessesOnlyUsualAttributes(t *testing.T) {
+	s := newBasketShop(t)
+	w := ask(s.handler(), "POST", "/v2/tables/sales/catalogue",
+		`{"item":"i3","availabel":false}`, s.token.show)
+	if w.Code != 400 || !strings.Contains(w.Body.String(), "availabel") {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+	s.post("catalogue?attributes=season", `{"item":"i3","season":"winter"}`)
+	s.wantOnly(`"only":"season=winter"`, "i3")
+}
+
 func TestALargerCatalogueLowersTheRowLimit(t *testing.T) {
 	s := newCatalogueShop(t)
 	limit := 1_000_000
