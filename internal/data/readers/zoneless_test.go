@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"choir.example/internal/data/datatest"
@@ -70,5 +71,33 @@ func TestTypedFilesSayWhetherTimesHaveAZone(t *testing.T) {
 		zonesOf(t, sample(t, "zone.parquet"), timed, readers.CSV{}))
 	if want := "[true] [true] [false]"; got != want {
 		t.Errorf("a workbook, INT96 and a timestamp with a zone: %s, want %s", got, want)
+	}
+}
+
+func TestZoneAbbreviationsMustAgree(t *testing.T) {
+	for _, c := range []struct{ column, flag, first, second, want string }{
+		{"", "", "EST", "EDT", ""},
+		{"UTC", "", "CET", "cest", ""},
+		{"", "", "GMT", "BST", ""},
+		{"Asia/Kolkata", "", "IST", "IST", ""},
+		{"Asia/Singapore", "", "SGT", "SGT", ""},
+		{"Europe/Berlin", "America/New_York", "EST", "EDT", ""},
+		{"", "", "EST", "PST", "rows:3: the times are in both EST and PST"},
+		{"Europe/Berlin", "", "EST", "EST", "rows:2: the times are in EST, but would be read"},
+	} {
+		s := &schemas.Schema{Name: "s", Unit: "u", Label: "paid", Columns: []schemas.Column{
+			{Name: "at", Kind: schemas.Time, Zone: c.column},
+			{Name: "paid", Kind: schemas.Boolean}}}
+		s.Complete()
+		file := fmt.Sprintf("at,paid\n2020-03-04 16:30 %s,1\n2020-07-04 16:30 %s,0\n",
+			c.first, c.second)
+		for _, asIs := range []bool{false, true} {
+			_, err := readers.Format("").Read(strings.NewReader(file), "rows", s,
+				readers.CSV{Zone: c.flag, AsIs: asIs}, func(int, schemas.Row) error { return nil })
+			if refused := c.want != "" && !asIs; refused != (err != nil) ||
+				refused && !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%+v, as is %v: %v", c, asIs, err)
+			}
+		}
 	}
 }

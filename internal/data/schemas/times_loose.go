@@ -40,6 +40,19 @@ func ClockOnly(text string) bool {
 	return at > 0 && at <= len("下午 12") && looseClock.MatchString(strings.ToUpper(text))
 }
 
+// ZoneAbbreviation returns the zone at the end of a valid time, such as EST, or "" if ReadTime does
+// not ignore any.
+func ZoneAbbreviation(text string) string {
+	if !strings.HasSuffix(text, "T") && !strings.HasSuffix(text, "t") {
+		return ""
+	}
+	name := strings.ToUpper(text[strings.LastIndexByte(text, ' ')+1:])
+	if name == "GMT" {
+		return ""
+	}
+	return name
+}
+
 // strictTime converts a date or time in a loose format, such as 4 MAR 2020, to one of the ISO 8601
 // layouts in localForms and zonedForms. The text must be in upper case. It returns "" if it does
 // not recognise the format.

@@ -399,6 +399,7 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 		(*texts)[k] = f.fields.times.inZone(text)
 	}
 	f.fields.times.checkZone(text)
+	f.fields.times.abbreviations.observe(*f.checker.Line, text, f.fields.times.zones)
 	return schemas.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 

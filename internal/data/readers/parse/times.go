@@ -27,7 +27,8 @@ type timeParser struct {
 	conflict     error
 	swaps        validate.DateSwap
 
-	numbers timeNumbers
+	numbers       timeNumbers
+	abbreviations abbreviations
 
 	zones schemas.Zones
 	parts bool // true if the schema derives features such as the hour from the time

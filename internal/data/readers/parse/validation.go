@@ -31,6 +31,7 @@ func (f *rowReader) validateFile() (err error) {
 		}
 	}
 	all = append(w.Check(all), f.fields.times.swapWarnings()...)
+	all = append(all, f.fields.times.abbreviations.warnings...)
 	all = append(all, f.checkDepth()...)
 	for _, text := range f.fields.warnings(f.schema) {
 		all = append(all, validate.Warning{Kind: validate.Notation, Message: text})
