@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/internal/nodetest"
 )
 
 // These tests import events that the table already has.
@@ -175,5 +176,30 @@ func TestZoneKeepsLocalTimesBehindTheClock(t *testing.T) {
 	e.post(`{"session":"s","item":"b"}`)
 	if _, times := e.read(); int64(times[1]) != eventNow.Unix() {
 		t.Errorf("got %f, want a post at %d", times, eventNow.Unix())
+	}
+}
+
+// The node's clock shows 12:00 UTC when the events are posted.
+func TestLocalTimesDoNotDoublePostedEvents(t *testing.T) {
+	events := func(clock, item string) (text string) {
+		for session := range 12 {
+			text += fmt.Sprintf("%s,s%d,,view,%s,\n", clock, session, item)
+		}
+		return eventHeader + text
+	}
+	for zone, local := range map[string]string{"+08:00": "20:00", "-05:00": "07:00"} {
+		e := newEventTable(t, eventSchema())
+		e.post(events("", "a"))
+		file := events("2026-03-02 "+local, "a")
+		_, err := e.tryFile(file)
+		nodetest.WantError(t, err, "12 events were posted with other times", "--zone")
+
+		e.file(events("2026-03-02 "+local, "b"))
+		src := Source{Name: "day.csv"}
+		src.CSV.Zone = zone
+		if done, err := e.Import(t.Context(), strings.NewReader(file), src); err != nil ||
+			done.Added != 0 {
+			t.Errorf("with the zone %s: %s, %v", zone, done, err)
+		}
 	}
 }

@@ -380,3 +380,32 @@ func TestDatesHaveNoUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOlderExportOfTheSameDayUndoesNothing(t *testing.T) {
+	l := newLineTable(t)
+	l.now = l.start.AddDate(0, 0, 2)
+	// export imports orders such as "9=1": the hour, which is also the number, and the label.
+	export := func(orders string, src Source) error {
+		text := l.header + "\n"
+		for _, order := range strings.Fields(orders) {
+			hour, label, _ := strings.Cut(order, "=")
+			text += fmt.Sprintf("o%s,ann,%sT%02[1]s:00:00Z,%[1]s,%[3]s\n", hour,
+				l.start.Format(time.DateOnly), label)
+		}
+		_, err := l.s.Import(t.Context(), strings.NewReader(text), src)
+		return err
+	}
+	l.ok(export("1=0 3=1 4=0 5=0 9=0", Source{Exports: ExportsComplete}))
+	for undone, older := range map[string]string{
+		"a return":       "1=0 3=0 4=0 5=0",
+		"a cancellation": "1=0 2=0 3=1 4=0 5=0",
+		"a late order":   "1=0 3=1 5=0",
+	} {
+		if err := export(older, Source{}); !errors.Is(err, ErrOlderFile) {
+			t.Errorf("a file from before %s: %v", undone, err)
+		}
+	}
+	l.ok(export("0=0 1=0 3=1", Source{}))
+	l.ok(export("0=0 1=1 3=1 4=0 5=0 9=0", Source{}))
+	l.wantLines("0=0 1=1 3=1 4=0 5=0 9=0")
+}

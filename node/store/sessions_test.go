@@ -39,16 +39,21 @@ func (f *forgetful) eventLog(name string, customers bool) {
 	f.ok(err)
 }
 
-// visit imports events such as "s/77@-3=1", which means session s, customer 77, three days before
-// the start, and item 1. A guest's event is "s/@-3=1".
-func (f *forgetful) visit(table, events string) Imported {
-	f.t.Helper()
+// events returns a file for events such as "s/77@-3=1", which means session s, customer 77, three
+// days before the start, and item 1. A guest's event is "s/@-3=1".
+func (f *forgetful) events(table, events string) string {
 	text := "session," + strings.NewReplacer("/", ",", ",n,y", ",item,term", ",1\n", ",\n").
 		Replace(f.csv(events))
 	if schemas.ColumnIndex(f.named(table).Schema(), "who") < 0 {
 		text = strings.NewReplacer("who,", "", ",,", ",").Replace(text)
 	}
-	got, err := f.named(table).Import(f.t.Context(), strings.NewReader(text),
+	return text
+}
+
+// visit imports the file that forgetful.events returns.
+func (f *forgetful) visit(table, events string) Imported {
+	f.t.Helper()
+	got, err := f.named(table).Import(f.t.Context(), strings.NewReader(f.events(table, events)),
 		Source{Name: "events.csv", Part: Train})
 	f.ok(err)
 	return got
@@ -173,6 +178,33 @@ func TestErasureCoversASessionThatBeganAfterTheSearch(t *testing.T) {
 	f.wantItems("a", "3 6 7")
 	if f.Erasing() {
 		t.Error("the erasure is unfinished")
+	}
+}
+
+// The sessions v and w name the customer only after the erasure. The node has a part of v already.
+func TestErasureCoversASessionThatArrivesLater(t *testing.T) {
+	const late = "v/@-2=9 v/77@-1=10 w/@-2=11 w/77@-1=12 w/5@-1=13 x/@-1=14"
+	for _, posted := range []bool{false, true} {
+		f := browsed(t)
+		f.visit("a", "v/@-3=8")
+		f.erase("77")
+		f.now = f.now.Add(2 * oneDay)
+		if posted {
+			_, err := f.named("a").Append(t.Context(), strings.NewReader(f.events("a", late)),
+				Source{Part: Train}, "")
+			f.ok(err)
+		} else if got := f.visit("a", late); got.Blocked != 4 || got.Erased != 1 {
+			t.Error(got)
+		}
+		f.wantItems("a", "3 6 7 13 14")
+		f.restart()
+		f.visit("a", "v/@-3=8 w/@-2=11 w/@1=15")
+		f.wantItems("a", "3 6 7 13 14 15")
+
+		_, err := f.Lift("session:w", true)
+		f.ok(err)
+		f.visit("a", late)
+		f.wantItems("a", "3 6 7 11 13 14 15")
 	}
 }
 

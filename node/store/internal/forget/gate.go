@@ -78,6 +78,8 @@ func (m *Matcher) Erased(row schemas.Row, from Provenance, arrived int64) bool {
 type Gate struct {
 	Expired int // number of rows rejected as too old
 	Blocked int // number of rows rejected because their owner was erased
+	// Sessions holds the sessions of the blocked rows. The gate does not block their guest events.
+	Sessions Sessions
 
 	// Current returns the node's tombstones, which may be newer than those of NewGate.
 	Current func() Tombstones
@@ -92,7 +94,7 @@ type Gate struct {
 // NewGate returns a Gate that rejects rows dated before the cutoff, and rows that are blocked by
 // one of the tombstones ts.
 func NewGate(s *schemas.Schema, source records.Source, ts Tombstones, now, cutoff int64) *Gate {
-	return &Gate{Current: func() Tombstones { return ts }, source: source,
+	return &Gate{Current: func() Tombstones { return ts }, source: source, Sessions: Sessions{},
 		matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
@@ -106,6 +108,7 @@ func (g *Gate) Admit(row schemas.Row, aliases records.Aliases, timing Timing) bo
 	for t := range g.matcher.of(row, aliases) {
 		g.histories.Note(row)
 		if t.blocks(g.matcher.times.timing(row, g.now, timing)) {
+			g.noteSession(row, t, timing)
 			g.Blocked++
 			return false
 		}

@@ -129,6 +129,8 @@ type batchWriter struct {
 	parsed  int           // the number of rows before admit
 	gate    *forget.Gate  // set by admit
 	blocked []schemas.Row // the rows whose records admit has blocked
+	// newSessions is true if admit has added a tombstone for one of the gate's sessions.
+	newSessions bool
 
 	// firstStored is the Unix time at which the batch was first stored. It is meaningful only if
 	// this call is a retry (Already is true).
@@ -418,8 +420,11 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 		}
 		return !admitted
 	})
-	// The other lines of an erased customer's order may lack the name.
-	if len(blocked) > 0 && layout.Kind().HasID() {
+	if b.newSessions, err = tx.BlockSessions(b.gate.Sessions); err != nil {
+		return err
+	}
+	// The other lines of an erased customer's order or session may lack the name.
+	if len(blocked) > 0 && layout.Kind().HasID() || b.newSessions {
 		if err := tx.BlockRecords(b.src.source(), blocked); err != nil {
 			return err
 		}
@@ -438,8 +443,8 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 	return err
 }
 
-// destroyBlocked destroys the stored lines without a customer whose records the batch has shown to
-// be an erased customer's.
+// destroyBlocked destroys the stored rows without a customer whose records or sessions the batch has
+// shown to be an erased customer's.
 func (b *batchWriter) destroyBlocked(ctx context.Context, im *Importer) error {
 	if len(b.blocked) == 0 {
 		return nil
@@ -458,6 +463,9 @@ func (b *batchWriter) destroyBlocked(ctx context.Context, im *Importer) error {
 		return nil
 	}
 	err = tx.View().EachLine(records.NewLayout(b.growth.Schema()), b.blocked, collect)
+	if err == nil && b.newSessions {
+		err = findGuestEvents(ctx, tx, b.gate.Sessions, erased)
+	}
 	if err != nil || len(erased) == 0 {
 		return err
 	}

@@ -103,15 +103,17 @@ type period struct {
 }
 
 func (p *period) add(l *records.Layout, row schemas.Row) {
-	at, dated := l.Time(row)
-	switch {
-	case !dated:
-	case !p.dated:
-		*p = period{true, at, at}
-	default:
-		p.first = min(p.first, at)
-		p.last = max(p.last, at)
+	if at, dated := l.Time(row); dated {
+		p.extend(at)
 	}
+}
+
+func (p *period) extend(at float64) {
+	if !p.dated {
+		*p = period{true, at, at}
+	}
+	p.first = min(p.first, at)
+	p.last = max(p.last, at)
 }
 
 // unreadRows identifies the records that have a skipped bad row. Their stored lines are never

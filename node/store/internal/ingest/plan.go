@@ -88,9 +88,9 @@ type matches struct {
 	// true if it also lacks other lines.
 	lackedRecords int
 	lacksLines    bool
-	// sourcedPairs counts the pairs whose stored row is not loose, and pairedDays has their days.
+	// sourcedPairs counts the pairs whose stored row is not loose, and pairedTimes spans them.
 	sourcedPairs int
-	pairedDays   dayRange
+	pairedTimes  period
 	// ambiguous is an import that the file overlaps, although equal rows do not show where. It is
 	// usually nil.
 	ambiguous *engine.ImportRecord
@@ -179,6 +179,9 @@ func (p *planner) run(ctx context.Context) error {
 		return err
 	}
 	if err := p.updateUnequal(ctx); err != nil {
+		return err
+	}
+	if err := p.dropErasedSessions(ctx); err != nil {
 		return err
 	}
 	if err := p.check(ctx); err != nil {

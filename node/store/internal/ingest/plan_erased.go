@@ -2,12 +2,14 @@ package ingest
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/table"
 )
 
 // The gate blocks a row by its customer or by its record. This file has what needs the result of
@@ -38,9 +40,44 @@ func (p *planner) blockErasedSales() error {
 	})
 }
 
-// blockErasedRecords adds tombstones for the records and sales for which the file names an erased
-// customer. The erasure knew only those that were stored with the name.
+// dropErasedSessions drops the new and the stored guest events of the sessions in which a file
+// names an erased customer.
+func (p *planner) dropErasedSessions(ctx context.Context) error {
+	if len(p.gate.Sessions) == 0 || p.src.batch {
+		return nil
+	}
+	covers := p.gate.Sessions.Covers(p.tx.Schema())
+	err := p.eachFresh(func(n int, row schemas.Row, _ *engine.Meta) error {
+		if covers(row, p.now) {
+			p.settle(n)
+			p.gate.Blocked++
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return findGuestEvents(ctx, p.tx, p.gate.Sessions, p.erased)
+}
+
+// findGuestEvents adds the stored guest events of erased sessions to a set. It reads the whole
+// table, because a session may have begun at any time.
+func findGuestEvents(ctx context.Context, tx *table.Tx, of forget.Sessions, into rowSet) error {
+	covers := of.Covers(tx.Schema())
+	return tx.EachRow(ctx, tx.Base().Blocks, func(b *engine.Block, rows *engine.Rows, i int) error {
+		if covers(rows.Row(i), rows.Meta[i].Arrived) {
+			into.add(refOf(b.Place, i))
+		}
+		return nil
+	})
+}
+
+// blockErasedRecords adds tombstones for the sessions, records and sales for which the file names an
+// erased customer. The erasure knew only those that were stored with the name.
 func (p *planner) blockErasedRecords() error {
+	if _, err := p.tx.BlockSessions(p.gate.Sessions); err != nil {
+		return err
+	}
 	const batchRows = 1 << 12
 	var rows []schemas.Row
 	err := p.eachBlocked(func(row schemas.Row) (err error) {

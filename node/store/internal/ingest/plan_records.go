@@ -146,7 +146,7 @@ func (s *pass) notePair(r *record, stored, incoming *line) {
 	}
 	s.sourcedPairs++
 	if at, dated := incoming.time(); dated {
-		s.pairedDays.add(s.layout.Day(at))
+		s.pairedTimes.extend(at)
 	}
 }
 
@@ -246,18 +246,4 @@ func (s *pass) isAtEdge(l *line) bool {
 	}
 	at, _ := l.time()
 	return period.first < period.last && (at == period.first || at == period.last)
-}
-
-// dayRange is a first and a last day. The zero value is empty.
-type dayRange struct {
-	known       bool
-	first, last int64
-}
-
-func (d *dayRange) add(day int64) {
-	if !d.known {
-		*d = dayRange{true, day, day}
-	}
-	d.first = min(d.first, day)
-	d.last = max(d.last, day)
 }

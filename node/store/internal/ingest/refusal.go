@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -67,6 +68,9 @@ func (p *planner) check(ctx context.Context) error {
 		return nil
 	}
 	if err := p.checkSameRows(); err != nil {
+		return err
+	}
+	if err := p.checkShiftedEvents(ctx); err != nil {
 		return err
 	}
 	if err := p.checkOverlap(); err != nil || p.onlyAdds || p.repeat || p.src.Replace {
@@ -133,8 +137,9 @@ func (p *planner) checkDeclared(ctx context.Context) error {
 	if p.layout.Kind() != records.Day || p.sourcedPairs == 0 || p.fresh == 0 {
 		return nil
 	}
-	newest, err := p.newestDay(ctx)
-	if err != nil || newest != p.layout.Day(p.in.period.last) {
+	newest, err := p.newestTime(ctx)
+	if err != nil || math.IsInf(newest, -1) ||
+		p.layout.Day(newest) != p.layout.Day(p.in.period.last) {
 		return err
 	}
 	return p.refuse(ErrUndeclared, "ends on the same day as the table, and %d of its %s equal "+
@@ -157,11 +162,11 @@ func (p *planner) checkNotOlder(ctx context.Context) error {
 	}
 	// A new row between repeated ones is probably one that a later file has removed.
 	revived := 0
-	days := p.pairedDays
+	repeated := p.pairedTimes
 	var err error
-	if days.last-days.first > 1 {
+	if repeated.first < repeated.last {
 		err = p.eachFresh(func(_ int, row schemas.Row, _ *engine.Meta) error {
-			if day := p.dayOf(row); days.first < day && day < days.last {
+			if at, dated := p.layout.Time(row); dated && repeated.first < at && at < repeated.last {
 				revived++
 			}
 			return nil
@@ -171,8 +176,8 @@ func (p *planner) checkNotOlder(ctx context.Context) error {
 	if err != nil || changes == 0 {
 		return err
 	}
-	newest, err := p.newestDay(ctx)
-	if err != nil || newest <= p.layout.Day(p.in.period.last) {
+	newest, err := p.newestTime(ctx)
+	if err != nil || newest <= p.in.period.last {
 		return err
 	}
 	return p.refuse(ErrOlderFile, "ends before the table's newest rows, and would remove, change "+
@@ -180,23 +185,26 @@ func (p *planner) checkNotOlder(ctx context.Context) error {
 		p.filesOf(p.removed, p.undone, p.paired))
 }
 
-// newestDay returns the day of the source's newest row from a file, if that is the file's last day
-// or later. Otherwise it returns an earlier day. A row that is dated after tomorrow does not count,
-// so that one wrong date does not make every file look old.
-func (p *planner) newestDay(ctx context.Context) (int64, error) {
+// newestTime returns the time of the source's newest row from a file, if that is on the file's last
+// day. Otherwise it returns some time of a later day if there is one, or else an earlier time or
+// -Inf. A row that is dated after tomorrow does not count, so that one wrong date does not make
+// every file look old.
+func (p *planner) newestTime(ctx context.Context) (float64, error) {
 	const day = records.LongestDay
 	last := p.in.period.last
 	limit := max(float64(p.now+day), last)
-	newest := records.NoDay
+	newest := math.Inf(-1)
 	errLater := errors.New("a later day was found")
 	blocks := slices.DeleteFunc(slices.Clone(p.tx.Base().Blocks),
 		func(b *engine.Block) bool { return !b.Times().MayOverlap(last-day, limit) })
 	slices.Reverse(blocks)
 	err := p.eachStored(ctx, blocks, func(_ *engine.Block, row *storedRow) error {
-		if at, dated := p.layout.Time(row.Row); dated && !row.posted && at <= limit {
-			newest = max(newest, p.layout.Day(at))
+		at, dated := p.layout.Time(row.Row)
+		if !dated || row.posted || at > limit {
+			return nil
 		}
-		if newest > p.layout.Day(last) {
+		newest = max(newest, at)
+		if p.layout.Day(at) > p.layout.Day(last) {
 			return errLater
 		}
 		return nil

@@ -52,10 +52,21 @@ func (tx *Tx) BlockSales(sales forget.Sales) error {
 	return tx.block(sales.Values(tx.table.policy.Tombstones()))
 }
 
-// block adds finished tombstones for records. It writes nothing if they all exist, or in a dry run.
+// BlockSessions is like BlockRecords for sessions. It reports whether any of them was not blocked
+// before.
+func (tx *Tx) BlockSessions(sessions forget.Sessions) (bool, error) {
+	added := tx.table.policy.Tombstones().BlockingSessions(sessions)
+	return len(added) > 0, tx.addTombstones(added)
+}
+
+// block adds finished tombstones for the records that have none.
 func (tx *Tx) block(values forget.Person) error {
-	policy := tx.table.policy
-	added := policy.Tombstones().Blocking(policy.Tombstones().Lacking(values))
+	ts := tx.table.policy.Tombstones()
+	return tx.addTombstones(ts.Blocking(ts.Lacking(values)))
+}
+
+// addTombstones stores tombstones at once, except in a dry run.
+func (tx *Tx) addTombstones(added forget.Tombstones) error {
 	if len(added) == 0 {
 		return nil
 	}
@@ -64,7 +75,7 @@ func (tx *Tx) block(values forget.Person) error {
 	if tx.IsDryRun() {
 		return nil
 	}
-	return policy.UpdateTombstones(
+	return tx.table.policy.UpdateTombstones(
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Merge(added) })
 }
 
