@@ -157,8 +157,8 @@ func TestEmptiedCategoriesAreRefused(t *testing.T) {
 	} {
 		f := &till{forgetful: newForgetful(t)}
 		_, err := f.SetSchema("t", nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"y",
-			"grow":true,"columns":[{"name":"order","kind":"key","key":true},{"name":"y","kind":"boolean"},
-			{"name":"pay","kind":`+kind+`}]}`))
+			"grow":true,"columns":[{"name":"order","kind":"key","key":true},
+			{"name":"y","kind":"boolean"},{"name":"pay","kind":`+kind+`}]}`))
 		f.ok(err)
 		file := func(header string, first, n int, cells [2]string) string {
 			for i := range n {

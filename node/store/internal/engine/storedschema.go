@@ -36,8 +36,8 @@ func (db *DB) loadSchema(btx *bbolt.Tx, st *State) error {
 		b, err = wrap.Open(metaPlace(metaSchema), sealed)
 	}
 	if err != nil {
-		return usererr.WithKind(fmt.Errorf("schema: %w: the schema is damaged, or was encrypted with "+
-			"keys other than those in the node's directory", err), ErrDamaged)
+		return usererr.WithKind(fmt.Errorf("schema: %w: the schema is damaged, or was encrypted "+
+			"with keys other than those in the node's directory", err), ErrDamaged)
 	}
 	if st.Schema, err = schemas.Decode(b); err != nil {
 		return err

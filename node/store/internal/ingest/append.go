@@ -443,8 +443,8 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 	return err
 }
 
-// destroyBlocked destroys the stored rows without a customer whose records or sessions the batch has
-// shown to be an erased customer's.
+// destroyBlocked destroys the stored rows without a customer whose records or sessions the batch
+// has shown to be an erased customer's.
 func (b *batchWriter) destroyBlocked(ctx context.Context, im *Importer) error {
 	if len(b.blocked) == 0 {
 		return nil

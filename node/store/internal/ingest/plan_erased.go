@@ -72,8 +72,8 @@ func findGuestEvents(ctx context.Context, tx *table.Tx, of forget.Sessions, into
 	})
 }
 
-// blockErasedRecords adds tombstones for the sessions, records and sales for which the file names an
-// erased customer. The erasure knew only those that were stored with the name.
+// blockErasedRecords adds tombstones for the sessions, records and sales for which the file names
+// an erased customer. The erasure knew only those that were stored with the name.
 func (p *planner) blockErasedRecords() error {
 	if _, err := p.tx.BlockSessions(p.gate.Sessions); err != nil {
 		return err
