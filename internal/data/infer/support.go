@@ -2,6 +2,7 @@ package infer
 
 import (
 	"hash/maphash"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ type supportPlan struct {
 	owner, group string // either may be empty
 	sessions     bool   // whether the groups are the sessions of an event log
 	columns      []string
+	firstRow     int // the rows before it are counted only from their recorded values
 }
 
 func (d *drafter) planSupport(owner *profile, columns []*profile) *supportPlan {
@@ -115,19 +117,29 @@ func (c *collection) countAllSupport(
 	counter := all.unrecorded
 	if all.logged == all.rows || !counter.covers(c.plan) {
 		counter = all.countSupport(owner, columns)
-		again := *c.files[0]
-		if all.logged == all.rows || again.piped || len(counter.columns) == 0 {
+		if all.logged == all.rows || c.files[0].piped || len(counter.columns) == 0 {
 			return counter, nil
 		}
-		unlogged := *c
-		unlogged.logLimit = 1
-		if err := unlogged.profileFile(&again); err != nil {
+		var err error
+		if counter, err = c.countUnrecorded(); err != nil {
 			return nil, err
 		}
-		counter = again.unrecorded
 	}
+	maps.DeleteFunc(counter.values, func(name string, _ map[string]support) bool {
+		return !slices.Contains(c.plan.columns, name)
+	})
 	counter.addRecorded(all)
 	return counter, nil
+}
+
+// countUnrecorded reads a single file again, to follow c.plan in the rows after the recorded ones.
+func (c *collection) countUnrecorded() (*supportCounter, error) {
+	again := *c.files[0]
+	c.plan.firstRow = again.logged
+	unlogged := *c
+	unlogged.logLimit = 1
+	err := unlogged.profileFile(&again)
+	return again.unrecorded, err
 }
 
 // covers reports whether the counter has counted what a plan needs. c may be nil.
@@ -186,11 +198,26 @@ func (c *supportCounter) finishRow(row int, counts bool) {
 	if c == nil {
 		return
 	}
-	if counts {
+	if counts && row >= c.plan.firstRow {
 		c.add(row)
+		c.forgetUncounted()
 	}
 	for p := range c.watched {
 		p.cell = ""
+	}
+}
+
+// forgetUncounted bounds the counter's memory by that of the profiles that are being read. A schema
+// lists no value that its profile has dropped, and a lost count can only withhold a value.
+func (c *supportCounter) forgetUncounted() {
+	c.columns = slices.DeleteFunc(c.columns,
+		func(column countedColumn) bool { return column.counter == nil && column.manyItems == nil })
+	for _, column := range c.columns {
+		if items := column.manyItems; items != nil && len(column.support) > 2*len(items.rows) {
+			maps.DeleteFunc(column.support, func(item string, _ support) bool {
+				return items.rows[item] == 0 && items.rows[item+".0"] == 0
+			})
+		}
 	}
 }
 
@@ -203,10 +230,8 @@ func (c *supportCounter) add(row int) {
 	}
 	for _, column := range c.columns {
 		value := schemas.WithoutPoint(column.cell)
-		s, seen := column.support[value]
-		// A column with more values than a profile counts lists none of them, unless they are items.
-		tooMany := !seen && len(column.support) > schemas.MaxNames && column.manyItems == nil
-		if tooMany || c.isEnough(s) {
+		s := column.support[value]
+		if c.isEnough(s) {
 			continue
 		}
 		if !known {
