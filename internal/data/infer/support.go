@@ -82,12 +82,13 @@ func (c *supportCounter) watch(p *profile) {
 	}
 }
 
-// watched returns the columns that the counter reads.
+// watched yields each column that the counter reads once, even if it has several roles.
 func (c *supportCounter) watched(yield func(*profile) bool) {
-	for _, p := range [...]*profile{c.owner, c.group} {
-		if p != nil && !yield(p) {
-			return
-		}
+	if c.owner != nil && !yield(c.owner) {
+		return
+	}
+	if c.group != nil && c.group != c.owner && !yield(c.group) {
+		return
 	}
 	for _, column := range c.columns {
 		if column.profile != c.owner && column.profile != c.group && !yield(column.profile) {

@@ -1,11 +1,14 @@
 package infer
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
 )
 
 func TestSupportOfUnrecordedRowsIsBounded(t *testing.T) {
@@ -62,5 +65,26 @@ func TestSecondPassCountsNoRowTwice(t *testing.T) {
 	}
 	if n := counter.count(category, "belts"); n != 2 {
 		t.Errorf("%d rows have belts, want 2", n)
+	}
+}
+
+func TestSupportOfCustomersWhoAreAlsoGroups(t *testing.T) {
+	file := longOrders(1, func(i int, row map[string]string) {
+		switch {
+		case i >= 100 && i < 110:
+			row["category"], row["customer_id"] = "belts", "c1"
+		case i >= lateRow:
+			row["category"] = "gloves"
+		}
+	})
+	d, err := FromOneFile("", File{Reader: bytes.NewReader(file)}, JointOptions{
+		DraftOptions: DraftOptions{Label: "returned"},
+		Choices:      Choices{Owner: "customer_id", Group: "customer_id"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := d.Schema.Columns[schemas.ColumnIndex(d.Schema, "category")].Categories
+	if !slices.Equal(listed, []string{"coats", "gloves", "hats", "shoes"}) {
+		t.Errorf("the schema lists %v", listed)
 	}
 }
