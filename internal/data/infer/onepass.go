@@ -44,7 +44,7 @@ func (c *collection) predict() error {
 	head.files = nil
 	typed := false
 	for _, e := range c.files {
-		if e.piped {
+		if e.piped { // it is the only file
 			return nil
 		}
 		if end, err := e.file.Seek(0, io.SeekEnd); err == nil && end-e.start > c.smallBytes {

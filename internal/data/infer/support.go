@@ -105,7 +105,8 @@ func (d *drafter) countSupport(owner *profile, columns []*profile) *supportCount
 }
 
 // countAllSupport is like countSupport, but includes the rows after the recorded ones. The pass
-// over the file has counted those, unless its first rows suggested another plan.
+// over a text file has counted those, unless its first rows suggested another plan. Otherwise the
+// file is read again, but only if a value is rare in the recorded rows.
 func (c *collection) countAllSupport(
 	all *drafter, owner *profile, columns []*profile,
 ) (*supportCounter, error) {

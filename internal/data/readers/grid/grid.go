@@ -13,10 +13,9 @@ import (
 // Cell is a value in the text form that it would have in a CSV file. Empty text means a missing
 // value.
 type Cell struct {
-	Text string
-	// Unprinted is true if the cell has a Value instead of a Text; see Cell.String.
+	Text      string
 	Value     float64
-	Unprinted bool
+	Unprinted bool // true if the cell has a Value instead of a Text; see Cell.String
 	Number    bool // true for a typed number, whose Text always uses a decimal point
 	// These two fields help to detect long numbers, such as ids, that were rounded by the program
 	// that wrote the file. That program's precision is not known in advance.
