@@ -95,7 +95,8 @@ func (c *collection) checkAlong(e *nodeFile, rows parse.SharedRows) error {
 	}
 	how := e.predicted.how
 	how.Shared = &parse.SharedRows{Table: rows.Table, Next: func() (int, []string, error) {
-		if resume(); err != nil {
+		resume()
+		if err != nil {
 			return 0, nil, err
 		}
 		return rows.Next()

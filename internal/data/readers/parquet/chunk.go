@@ -117,7 +117,8 @@ func (c *chunk) entry(cell *grid.Cell) error {
 			return nil
 		}
 	}
-	if *cell = f.cell(v); !utf8.ValidString(cell.Text) {
+	*cell = f.cell(v)
+	if !utf8.ValidString(cell.Text) {
 		return errors.New("the column contains bytes that are not valid UTF-8; export the file " +
 			"without this column")
 	}
