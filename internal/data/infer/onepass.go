@@ -44,7 +44,7 @@ func (c *collection) predict() error {
 	head.files = nil
 	typed := false
 	for _, e := range c.files {
-		if e.piped {
+		if e.piped { // it is the only file
 			return nil
 		}
 		if end, err := e.file.Seek(0, io.SeekEnd); err == nil && end-e.start > c.smallBytes {
@@ -95,7 +95,8 @@ func (c *collection) checkAlong(e *nodeFile, rows parse.SharedRows) error {
 	}
 	how := e.predicted.how
 	how.Shared = &parse.SharedRows{Table: rows.Table, Next: func() (int, []string, error) {
-		if resume(); err != nil {
+		resume()
+		if err != nil {
 			return 0, nil, err
 		}
 		return rows.Next()
