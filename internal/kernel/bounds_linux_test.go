@@ -30,6 +30,22 @@ func atEnd[T any](t *testing.T, n int) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(&mem[whole-size])), n)
 }
 
+// TestTreeKernelsStayInBounds is TestKernelsStayInBounds for the kernels that train trees.
+func TestTreeKernelsStayInBounds(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		for n := range 2*branchLanes + 2 {
+			x, d, sums := atEnd[float32](t, n), atEnd[GradPair](t, n), atEnd[int64](t, n)
+			bins, places := atEnd[uint16](t, n), atEnd[uint8](t, n)
+			LogisticGradients(d, x, x)
+			PackGradients(sums, d, Packing{HessianBits: 31})
+			AddInt64(sums, sums)
+			GroupBins(bins, bins, BinGroups{First: 2, Stride: 8, Last: 33})
+			AddMultiples(bins, bins, places, 34)
+			Descend(places, bins, atEnd[Branch](t, 1))
+		}
+	})
+}
+
 // TestKernelsStayInBounds runs the kernels on slices that end at a guard page.
 func TestKernelsStayInBounds(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
@@ -54,6 +70,8 @@ func TestKernelsStayInBounds(t *testing.T) {
 			AxpyInt8(d, 1, bytes)
 			DotInt8(bytes, bytes)
 			Rescale(d, q, x, y, 1, Identity)
+			PartialDots(&atEnd[[4][4]float64](t, 1)[0], atEnd[float64](t, n&^3),
+				atEnd[float64](t, 3*n+n&^3), n)
 		}
 		for channels := 1; channels <= edge; channels++ {
 			p := Pool{Columns: 3, Channels: channels, Kernel: 2, Step: 2 * channels, Width: 7 * channels}

@@ -1,6 +1,12 @@
 package trees
 
-import "choir.example/internal/encoding/raw"
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+
+	"choir.example/internal/encoding/raw"
+)
 
 // batchPlan holds the splits of some trees in the form that a bitBatch needs. It lists each
 // distinct split once, and groups the splits by input. One table lookup then decides a whole group
@@ -10,6 +16,8 @@ type batchPlan struct {
 	splitOf []uint32 // for each node of each tree, the number of its split
 	inputs  []inputSplits
 	groups  int // total over all inputs
+
+	codes, sets []float32 // copies of the parameters that the plan depends on
 }
 
 // inputSplits holds the splits on one input.
@@ -26,15 +34,33 @@ type splitGroup struct {
 
 const groupSplits = 64
 
-// planBatches returns the plan for the finished trees, starting at tree `first`.
-func (m *paramView) planBatches(first int) *batchPlan {
+// lastPlan holds the most recent plan. It is safe for concurrent use.
+type lastPlan struct{ plan atomic.Pointer[batchPlan] }
+
+// get returns the plan for the finished trees, starting at tree `first`. It reuses the previous
+// plan if their splits have not changed.
+func (l *lastPlan) get(m *paramView, first int) *batchPlan {
+	nodes := 1<<m.Depth - 1
+	codes := m.splits[first*nodes : m.numFinished()*nodes]
+	p := l.plan.Load()
+	if p == nil || p.first != first || !sameBits(p.codes, codes) ||
+		!sameBits(p.sets, m.sets[:len(p.sets)]) {
+		p = m.planBatches(first, codes)
+		l.plan.Store(p)
+	}
+	return p
+}
+
+func sameBits(a, b []float32) bool { return bytes.Equal(raw.Bytes(a), raw.Bytes(b)) }
+
+// planBatches returns the plan for the encoded splits of the finished trees from tree `first` on.
+func (m *paramView) planBatches(first int, codes []float32) *batchPlan {
 	type identity struct {
 		code int // the input, the threshold and the side of missing values
 		set  string
 	}
-	nodes := 1<<m.Depth - 1
-	codes := m.splits[first*nodes : m.numFinished()*nodes]
-	p := &batchPlan{first: first, splitOf: make([]uint32, len(codes))}
+	p := &batchPlan{first: first, splitOf: make([]uint32, len(codes)),
+		codes: slices.Clone(codes), sets: slices.Clone(m.sets[:m.setsEnd(codes)])}
 	byInput := make([][]splitGroup, len(m.Inputs))
 	numbers := map[identity]uint32{}
 	for node, code := range codes {
@@ -63,6 +89,17 @@ func (m *paramView) planBatches(first int) *batchPlan {
 	return p
 }
 
+// setsEnd returns how many words of the category sets some encoded splits can depend on. It does
+// not trust the count in the training state.
+func (m *paramView) setsEnd(codes []float32) (end int) {
+	for _, code := range codes {
+		if code < 0 {
+			end = max(end, wordAt(-code)+len(m.decode(code).set))
+		}
+	}
+	return min(end, len(m.sets))
+}
+
 // add appends a split to its input's groups, and returns its number. It stores the split's bins as
 // one row of each bitMatrix in the group's table, which must be transposed at the end.
 func (p *batchPlan) add(groups *[]splitGroup, s *split, bins int) uint32 {
@@ -78,19 +115,4 @@ func (p *batchPlan) add(groups *[]splitGroup, s *split, bins int) uint32 {
 	}
 	g.size++
 	return uint32(g.start + g.size - 1)
-}
-
-// rightBins returns the bit set of the 64 bins, starting at `from`, that go right.
-func (s *split) rightBins(from int) (bins uint64) {
-	if s.threshold > 0 {
-		bins = ^uint64(0) << max(s.threshold+1-from, 0)
-	}
-	if s.missingRight && from == 0 {
-		bins |= 1
-	}
-	for k := from / wordBits; k < len(s.set) && k*wordBits < from+64; k++ {
-		at := k*wordBits - from
-		bins |= uint64(wordAt(s.set[k])) << max(at, 0) >> max(-at, 0)
-	}
-	return bins
 }

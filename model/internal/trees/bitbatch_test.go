@@ -3,6 +3,7 @@ package trees
 import (
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 )
 
@@ -49,12 +50,58 @@ func TestBatchesFollowEveryKindOfSplit(t *testing.T) {
 		e, params := randomModel(rng, depth, 30)
 		x := randomRows(rng, e, rows)
 		got, want := make([]float32, rows), make([]float32, rows)
-		e.Predict(params, x, got)
+		e.NewPredictor(params).Predict(x, got)
 		e.model(params).walkRows(0, x, want)
 		if !slices.Equal(got, want) {
 			t.Errorf("depth %d: batches and single rows differ", depth)
 		}
 	}
+}
+
+func TestAPredictorFollowsChangedParameters(t *testing.T) {
+	const rows, trees = batchRows, 8
+	rng := rand.New(rand.NewPCG(2, 0))
+	e, params := randomModel(rng, 3, trees)
+	m, p, x := e.model(params), e.NewPredictor(params), randomRows(rng, e, rows)
+	for i, change := range []func(){
+		func() { m.state[stepsIndex] = trees / 2 },
+		func() { m.state[stepsIndex] = trees },
+		func() { slices.Reverse(m.splits) },
+		func() {
+			for _, code := range m.splits {
+				clear(m.decode(code).set)
+			}
+		},
+		func() { slices.Reverse(m.leaves) },
+	} {
+		change()
+		got, want := make([]float32, rows), make([]float32, rows)
+		p.Predict(x, got)
+		m.walkRows(0, x, want)
+		if !slices.Equal(got, want) {
+			t.Errorf("after change %d, batches and single rows differ", i)
+		}
+	}
+}
+
+func TestConcurrentBatchesDoNotInterfere(t *testing.T) {
+	const rows = 50 * batchRows
+	rng := rand.New(rand.NewPCG(3, 0))
+	e, params := randomModel(rng, 5, 30)
+	p := e.NewPredictor(params)
+	var group sync.WaitGroup
+	for range 8 {
+		x := randomRows(rng, e, rows)
+		group.Go(func() {
+			got, want := make([]float32, rows), make([]float32, rows)
+			p.Predict(x, got)
+			e.model(params).walkRows(0, x, want)
+			if !slices.Equal(got, want) {
+				t.Error("batches and single rows differ")
+			}
+		})
+	}
+	group.Wait()
 }
 
 func BenchmarkPredictBatches(b *testing.B) {

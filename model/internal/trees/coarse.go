@@ -31,9 +31,8 @@ func histogramUnitsOf(e *Ensemble) histogramUnits {
 	row := e.Objective.maxMagnitude()
 	if !e.coarse || e.hasFewDistinctRows() {
 		return histogramUnits{g: histogramShift, h: histogramShift,
-			maxPerRow: gradPair{G: row.G>>histogramShift +
-				1, H: (row.H + 1<<histogramShift - 1) >> histogramShift},
-		}
+			maxPerRow: gradPair{G: row.G>>histogramShift + 1,
+				H: (row.H + 1<<histogramShift - 1) >> histogramShift}}
 	}
 	g, h := e.Objective.droppedBits()
 	return histogramUnits{g, h, true, gradPair{G: row.G >> g, H: row.H >> h}}

@@ -1,24 +1,18 @@
 package trees
 
-import "sync"
-
 // minBatchRows is the minimum number of rows for which batch prediction is faster than predicting
 // row by row.
 const minBatchRows = 4
 
-// Predict is like Predictor.Predict, for parameters that are used only once.
-func (e *Ensemble) Predict(params, x, out []float32) { e.NewPredictor(params).Predict(x, out) }
-
 // Predictor predicts with one model. It is safe for concurrent use.
 type Predictor struct {
 	model *paramView
-	plan  func() *batchPlan // made on the first call, because single rows need none
+	plan  lastPlan
 }
 
-// NewPredictor returns a predictor that retains params, which must not change afterwards.
+// NewPredictor returns a predictor that retains params. They may change between predictions.
 func (e *Ensemble) NewPredictor(params []float32) *Predictor {
-	m := e.model(params)
-	return &Predictor{m, sync.OnceValue(func() *batchPlan { return m.planBatches(0) })}
+	return &Predictor{model: e.model(params)}
 }
 
 // Predict computes the outputs for each row of x, and stores them in `out`. The results are
@@ -32,7 +26,7 @@ func (p *Predictor) Predict(x, out []float32) {
 	if m := p.model; len(out) < minBatchRows*m.outputs {
 		m.walkRows(0, x, out)
 	} else {
-		m.addTrees(p.plan(), x, out)
+		m.addTrees(p.plan.get(m, 0), x, out)
 	}
 	p.model.fromRelative(x, out)
 }

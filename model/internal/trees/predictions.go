@@ -13,11 +13,8 @@ type Predictions struct {
 	ensemble *Ensemble
 	seed     maphash.Seed
 	batches  []cachedChunk
-	next     int // index of the next batch in the current pass
-
-	// The batches of a pass usually lack the same trees, and share the plan for them.
-	plan       *batchPlan
-	planDigest uint64 // the digest of the model that the plan is from
+	next     int      // index of the next batch in the current pass
+	plan     lastPlan // the batches of a pass usually lack the same trees
 }
 
 // NewPredictions returns a Predictions with an empty cache.
@@ -34,7 +31,7 @@ func (p *Predictions) Begin() {
 	p.batches, p.next = p.batches[:p.next], 0
 }
 
-// Predict is like Ensemble.Predict for the next batch, and gives bit-identical results.
+// Predict is like Predictor.Predict for the next batch, and gives bit-identical results.
 func (p *Predictions) Predict(params, x, out []float32) {
 	if p.next == len(p.batches) {
 		p.batches = append(p.batches, cachedChunk{})
@@ -45,27 +42,11 @@ func (p *Predictions) Predict(params, x, out []float32) {
 	if c.content != content || len(c.outputs) != len(out) || c.isStale(m, p.seed) {
 		*c = cachedChunk{content, scoreCache{outputs: make([]float32, len(out))}}
 	}
-	first := c.trees
-	for ; c.trees < m.numFinished(); c.trees++ {
-		c.setWords = max(c.setWords, m.setsEnd(c.trees))
-	}
+	plan := p.plan.get(m, c.trees)
+	m.addTrees(plan, x, c.outputs)
+	c.trees = m.numFinished()
+	c.setWords = max(c.setWords, len(plan.sets))
 	c.digest = c.digestOf(m, p.seed)
-	if p.plan == nil || p.plan.first != first || p.planDigest != c.digest {
-		p.plan = m.planBatches(first)
-		p.planDigest = c.digest
-	}
-	m.addTrees(p.plan, x, c.outputs)
 	copy(out, c.outputs)
 	m.fromRelative(x, out)
-}
-
-// setsEnd returns how many words of the category sets a tree's predictions can depend on. It does
-// not trust the count in the training state.
-func (m *paramView) setsEnd(tree int) (end int) {
-	for _, code := range m.splitsOf(tree) {
-		if code < 0 {
-			end = max(end, wordAt(-code)+len(m.decode(code).set))
-		}
-	}
-	return min(end, len(m.sets))
 }

@@ -44,6 +44,21 @@ func (s *split) goesRight(bin int) bool {
 // has returns 1 if bin is in the split's set, and 0 otherwise.
 func (s *split) has(bin uint) int { return wordAt(s.set[bin/wordBits]) >> (bin % wordBits) & 1 }
 
+// rightBins returns the bit set of the 64 bins, starting at `from`, that go right.
+func (s *split) rightBins(from int) (bins uint64) {
+	if s.threshold > 0 {
+		bins = ^uint64(0) << max(s.threshold+1-from, 0)
+	}
+	if s.missingRight && from == 0 {
+		bins |= 1
+	}
+	for k := from / wordBits; k < len(s.set) && k*wordBits < from+64; k++ {
+		at := k*wordBits - from
+		bins |= uint64(wordAt(s.set[k])) << max(at, 0) >> max(-at, 0)
+	}
+	return bins
+}
+
 // decode returns the split that `code` represents. For an invalid code, it returns a split that
 // sends all rows left. In either case, the split refers to a model input that has bins.
 func (m *paramView) decode(code float32) split {

@@ -8,7 +8,7 @@
 //	rows, err := e.Prepare(x, y)              // on each node
 //	vector, err := e.Contribute(params, rows) // on each node, in every step
 //	e.Advance(params, sum)                    // with the sum of the vectors
-//	e.Predict(params, x, out)
+//	e.NewPredictor(params).Predict(x, out)
 //
 // A tree needs one aggregation for each of its levels and one for its leaves, so growth is
 // pipelined. In each step, a new tree starts, every growing tree gains a level, and the oldest

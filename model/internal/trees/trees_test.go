@@ -110,7 +110,7 @@ func (r *run) train(steps int, tables ...table) *run {
 
 func (r *run) predict(x []float32) []float32 {
 	out := make([]float32, len(x)/len(r.Inputs)*r.outputs)
-	r.Predict(r.params, x, out)
+	r.NewPredictor(r.params).Predict(x, out)
 	return out
 }
 
