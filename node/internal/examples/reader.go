@@ -420,9 +420,8 @@ func (r *Reader) ValidationExamples(
 		case bytes <= room:
 			r.reserve(bytes, r.scanBytes())
 			set, err = s.matrix(stats, true)
-		// Pack only if the outputs can be cached too, which saves more as the trees grow. Packing
-		// would lose the order of gathered rows.
-		case packs && !r.gathers && n*(packedEach+4*int64(outputs)) <= room:
+		// Pack only if the outputs can be cached too, which saves more as the trees grow.
+		case packs && n*(packedEach+4*int64(outputs)) <= room:
 			bytes = n * packedEach
 			r.reserve(bytes, r.scanBytes())
 			set, err = s.pack(stats)
