@@ -134,8 +134,7 @@ func (p panel) metrics() []string {
 // chart plots a metric over the rounds, with one line for each Setup. A band around each line shows
 // the metric's range over the seeds.
 func (p panel) chart(what, x, metric string) plot.Chart {
-	what = truncate(what, maxTitleLength-8)
-	c := plot.Chart{Title: truncate(p.title, maxTitleLength-len(what)) + ": " + what, XLabel: x}
+	c := plot.Chart{Title: p.title + ": " + what, XLabel: x}
 	for i, s := range p.setups {
 		l, seeds := s.curve(metric)
 		l.Name = p.names[i]
@@ -155,17 +154,6 @@ func (p panel) chart(what, x, metric string) plot.Chart {
 		c.Lines = append(c.Lines, l)
 	}
 	return c
-}
-
-// maxTitleLength is the maximum number of characters in a chart's title.
-const maxTitleLength = 54
-
-// truncate shortens text to at most maxN characters, ending it with an ellipsis.
-func truncate(text string, maxN int) string {
-	if letters := []rune(text); len(letters) > maxN {
-		return string(letters[:maxN-1]) + "…"
-	}
-	return text
 }
 
 // curve returns a metric's mean and range in each round, over the runs that were evaluated in that

@@ -99,7 +99,7 @@ func dirsDiffer(runs []Run) bool {
 // warnOfInputs adds warnings about runs whose inputs or choir version cannot be verified to match.
 func (r *Report) warnOfInputs() {
 	unverified, lacksSource := 0, false
-	var versions []string
+	var runs []Run
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
 			if run.Result.Inputs == nil && len(filedigest.Paths(&run.Experiment, nil)) > 0 {
@@ -107,7 +107,7 @@ func (r *Report) warnOfInputs() {
 			}
 			lacksSource = lacksSource || run.Result.Inputs != nil &&
 				filedigest.LacksSource(run.Experiment.Trainer.Command, run.Result.Inputs)
-			versions = append(versions, cmp.Or(run.Result.Version, "not recorded"))
+			runs = append(runs, run)
 		}
 		if dirs := trainerDirs(s.Runs); len(dirs) > 1 {
 			r.warnings = append(r.warnings, fmt.Sprintf(
@@ -124,9 +124,20 @@ func (r *Report) warnOfInputs() {
 	if lacksSource {
 		r.warnings = append(r.warnings, filedigest.NoSourceWarning)
 	}
-	slices.Sort(versions)
-	if versions = slices.Compact(versions); len(versions) > 1 {
+	if versions := versionsOf(runs); len(versions) > 1 {
 		r.warnings = append(r.warnings,
 			"these runs come from different versions of choir: "+strings.Join(versions, ", "))
 	}
+}
+
+// version returns the version of choir that finished the run.
+func (r *Run) version() string { return cmp.Or(r.Result.Version, "unknown") }
+
+// versionsOf returns the distinct versions of choir among the runs.
+func versionsOf(runs []Run) (versions []string) {
+	for i := range runs {
+		versions = append(versions, runs[i].version())
+	}
+	slices.Sort(versions)
+	return slices.Compact(versions)
 }

@@ -231,9 +231,7 @@ func (r *Report) NodeFigures() (all []Figure) {
 		}
 		for _, name := range names {
 			what := strings.ReplaceAll(name, "_", " ") + " by node"
-			title := truncate(p.title, max(maxTitleLength-len(what), 10)) + ": " + what
-			c := plot.Chart{Title: title,
-				XLabel: "% of nodes, from worst to best"}
+			c := plot.Chart{Title: p.title + ": " + what, XLabel: "% of nodes, from worst to best"}
 			for i, s := range p.setups {
 				seeds := ofSetups[i][name]
 				line := quantiles(seeds)

@@ -56,12 +56,14 @@ type Setup struct {
 //
 // Data and trainers are compared by the digests in Result.Inputs, or by path if a result has no
 // digests. Custom components (simulate.Own) are compared by their types and fields. New reads those
-// fields, so no running experiment may modify them concurrently.
+// fields, so no running experiment may modify them concurrently. Runs of different versions of
+// choir form different setups, because defaults and algorithms may differ.
 func New(runs []Run) *Report {
 	r, names := &Report{}, inputNames(runs)
-	for _, s := range setupsOf(runs, names, false) {
+	byVersion := len(versionsOf(runs)) > 1
+	for _, s := range setupsOf(runs, names, byVersion, false) {
 		if dirsDiffer(s.Runs) {
-			r.Setups = append(r.Setups, setupsOf(s.Runs, names, true)...)
+			r.Setups = append(r.Setups, setupsOf(s.Runs, names, byVersion, true)...)
 		} else {
 			r.Setups = append(r.Setups, s)
 		}
@@ -85,15 +87,18 @@ func New(runs []Run) *Report {
 	return r
 }
 
-// setupsOf groups runs by their settings and inputs. If byDir is true, it also groups them by the
-// trainer's directory.
-func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
+// setupsOf groups runs by their settings and inputs, and on request by the version of choir and by
+// the trainer's directory.
+func setupsOf(runs []Run, names map[input]string, byVersion, byDir bool) []*Setup {
 	bySetup := map[string]*Setup{}
 	for _, r := range runs {
 		digests := r.Result.Inputs
 		values := flatten(&r.Experiment, digests,
 			func(key, path string) string { return names[input{key, digests[key], path}] })
 		values["fidelity"] = string(r.Result.Fidelity)
+		if byVersion {
+			values["choir"] = r.version()
+		}
 		if byDir {
 			values["trainer.dir"] = r.Experiment.Trainer.Dir
 		}
@@ -116,7 +121,7 @@ func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 	if a.Seed == b.Seed && a.ModelDigest != b.ModelDigest {
 		r.warnings = append(r.warnings,
 			fmt.Sprintf("%s, seed %d: two runs gave different models, %.12s… and %.12s…, perhaps because "+
-				"they used different processors or versions of choir; the report uses the first",
+				"they used different processors or builds of choir; the report uses the first",
 				label, a.Seed, a.ModelDigest, b.ModelDigest))
 	}
 	return a.Seed == b.Seed

@@ -98,3 +98,11 @@ func (r *Report) warnOfRuns() {
 		}
 	}
 }
+
+// truncate shortens text to at most maxN characters, ending it with an ellipsis.
+func truncate(text string, maxN int) string {
+	if letters := []rune(text); len(letters) > maxN {
+		return string(letters[:maxN-1]) + "…"
+	}
+	return text
+}

@@ -62,6 +62,10 @@ func ID(name string) string {
 	return slug
 }
 
+// Fits reports whether Display recovers a name from its identifier, apart from case, accents and
+// punctuation.
+func Fits(name string) bool { return Display(ID(name)) == simplify(name) }
+
 // punycode encodes a simplified name. ok is false if the result is too long for an identifier.
 func punycode(plain string) (id string, ok bool) {
 	if utf8.RuneCountInString(plain) > maxPunycodeLength {

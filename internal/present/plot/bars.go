@@ -22,22 +22,16 @@ func (h Bars) SVG() string {
 	var b strings.Builder
 	rowHeight := min(18, 360/float64(max(len(h.Rows), 1)))
 	baseY := heatTop + rowHeight*float64(len(h.Rows))
-	high := baseY + bottom + legendLine*float64(len(h.Parts)) + legendGap
-	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
-		high, html.EscapeString(h.Title))
-	fmt.Fprintf(&b, `<text x="%g" y="18" font-weight="600">%s</text>`, heatLeft,
-		html.EscapeString(h.Title))
 	if len(h.Rows) == 0 {
-		fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="middle">no data</text></svg>`, width/2,
-			high-bottom/2)
-		return b.String()
+		return noData(h.Title, heatTop+bottom)
 	}
+	edge := namesMargin(h.Rows)
 	maxTotal := 0.0
 	for _, cells := range h.Cells {
 		maxTotal = max(maxTotal, sum(cells))
 	}
-	x := scale{0, widen(0, maxTotal, 1e-3), heatLeft, width - right}
-	step := niceStep(x.high)
+	x := scale{0, widen(0, maxTotal, 1e-3), edge, width - right}
+	step := niceStep(x.high * (width - heatLeft) / (width - edge))
 	for _, v := range ticks(0, x.high, step) {
 		fmt.Fprintf(&b, `<line class="grid" x1="%.1f" x2="%.1f" y1="%g" y2="%.1f"/>`, x.at(v), x.at(v),
 			heatTop, baseY)
@@ -50,21 +44,22 @@ func (h Bars) SVG() string {
 	for r, name := range h.Rows {
 		if r%labelStride(9, rowHeight) == 0 {
 			fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="end" font-size="%.1f">%s</text>`,
-				heatLeft-6, heatTop+rowHeight*(float64(r)+.5)+4, min(12, max(rowHeight, 7)),
-				html.EscapeString(truncateName(name)))
+				edge-6, heatTop+rowHeight*(float64(r)+.5)+4, min(12, max(rowHeight, 7)),
+				html.EscapeString(elideMiddle(name, maxNameWidth)))
 		}
 	}
-	fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, (heatLeft+width-right)/2,
+	fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, (edge+width-right)/2,
 		baseY+32, html.EscapeString(h.XLabel))
-	fmt.Fprintf(&b, `<text transform="translate(12 %.1f) rotate(-90)" text-anchor="middle">%s</text>`,
-		(heatTop+baseY)/2, html.EscapeString(h.YLabel))
+	drawYLabel(&b, h.YLabel, baseY)
+	y := baseY + bottom + legendGap
 	for i, name := range h.Parts {
-		at := baseY + bottom + legendGap + legendLine*float64(i)
-		fmt.Fprintf(&b, `<rect class="k%d" x="%g" y="%.1f" width="12" height="10"/><text x="%g" y="%.1f">%s</text>`,
-			i%NumColours, heatLeft, at, heatLeft+20, at+9, html.EscapeString(name))
+		fmt.Fprintf(&b, `<rect class="k%d" x="%g" y="%.1f" width="12" height="10"/>`, i%NumColours,
+			heatLeft, y)
+		lines := wrap(name, width-heatLeft-20)
+		writeLines(&b, lines, heatLeft+20, math.Round(y+9), "")
+		y += legendLine + extraHeight(lines)
 	}
-	b.WriteString(`</svg>`)
-	return b.String()
+	return frame(h.Title, edge, width, y, b.String())
 }
 
 // bar draws the bar of row r. Each segment has a tooltip.

@@ -2,7 +2,6 @@ package plot
 
 import (
 	"fmt"
-	"html"
 	"regexp"
 	"strings"
 )
@@ -16,25 +15,13 @@ var paperColours = strings.NewReplacer(
 var (
 	viewBox        = regexp.MustCompile(`viewBox="0 0 (\S+) (\S+)"`)
 	styleAttribute = regexp.MustCompile(`style="[^"]*"`)
-	legendText     = regexp.MustCompile(fmt.Sprintf(`<text x="%g" y="[^"]*">([^<]*)`, legendLeft))
 )
-
-// fitLegend widens a line chart whose legend would be cut off.
-func fitLegend(svg string) string {
-	const letterWidth = 7 // a generous average
-	need := width
-	for _, entry := range legendText.FindAllStringSubmatch(svg, -1) {
-		need = max(need, legendLeft+letterWidth*float64(len([]rune(html.UnescapeString(entry[1])))))
-	}
-	const box = `viewBox="0 0 %g `
-	return strings.Replace(svg, fmt.Sprintf(box, width), fmt.Sprintf(box, need), 1)
-}
 
 // File converts a chart's inline SVG markup to a standalone SVG file in the light theme. Programs
 // other than browsers have limited CSS support. The file therefore uses literal colours, and sets
 // its size, font and background with SVG attributes.
 func File(svg string) string {
-	open, rest, _ := strings.Cut(fitLegend(svg), ">")
+	open, rest, _ := strings.Cut(svg, ">")
 	attributes := `xmlns="http://www.w3.org/2000/svg" font-family="sans-serif" font-size="12" `
 	if size := viewBox.FindStringSubmatch(open); size != nil {
 		attributes += fmt.Sprintf(`width="%s" height="%s" `, size[1], size[2])

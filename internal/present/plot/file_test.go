@@ -45,7 +45,7 @@ func TestFile(t *testing.T) {
 func TestFileFitsLongNamesAndSmallValues(t *testing.T) {
 	line := Line{Name: strings.Repeat("n", 60), X: []float64{1, 2}, Y: []float64{1e-8, 2e-8}}
 	file := File(Chart{Lines: []Line{line}}.SVG())
-	if !strings.Contains(file, ` width="504" `) || !strings.Contains(file, ">2e-8<") {
+	if strings.Count(file, "nnn</text>") != 2 || !strings.Contains(file, ">2e-8<") {
 		t.Error(file)
 	}
 }

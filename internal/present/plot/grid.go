@@ -5,7 +5,6 @@ import (
 	"html"
 	"math"
 	"strings"
-	"unicode/utf8"
 )
 
 // Grid is a table of numbers in which larger numbers have more strongly coloured cells. Use it, for
@@ -19,9 +18,9 @@ type Grid struct {
 	Format         func(float64) string // formats a value
 }
 
-// Sizes in SVG user units. A character is about 6.5 units wide.
+// Sizes in SVG user units.
 const (
-	gridLetterWidth  = 6.5
+	minGridCellWidth = 28.0
 	gridRowHeight    = 24.0
 	maxGridCellWidth = 56.0
 	gridTop          = 34.0
@@ -33,16 +32,14 @@ const (
 // SVG returns the grid as an svg element.
 func (g Grid) SVG() string {
 	var b strings.Builder
-	edge := 36 + gridLetterWidth*min(longestName(g.Rows), 24)
-	cell := min(maxGridCellWidth, (width-edge-right)/float64(max(len(g.Columns), 1)))
+	// Column names are drawn at an angle, so they reach down and to the left.
+	labelHeight := math.Ceil(.7 * widest(g.Columns))
+	edge := 36 + max(widest(g.Rows), labelHeight-24)
+	columns := float64(max(len(g.Columns), 1))
+	wide := max(width, edge+max(minGridCellWidth*columns, 3*maxGridCellWidth)+right)
+	cell := min(maxGridCellWidth, (wide-edge-right)/columns)
 	baseY := gridTop + gridRowHeight*float64(len(g.Rows))
-	// Column names are drawn at an angle, so their height is about 0.7 times their length.
-	labelHeight := gridLetterWidth * longestName(g.Columns) * .7
 	high := baseY + labelHeight + 40
-	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
-		high, html.EscapeString(g.Title))
-	fmt.Fprintf(&b, `<text x="%.1f" y="18" font-weight="600">%s</text>`, edge,
-		html.EscapeString(g.Title))
 	low, top := g.extent()
 	for r, row := range g.Rows {
 		y := gridTop + gridRowHeight*float64(r)
@@ -64,15 +61,9 @@ func (g Grid) SVG() string {
 	}
 	fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`,
 		edge+cell*float64(len(g.Columns))/2, high-8, html.EscapeString(g.XLabel))
-	fmt.Fprintf(&b, `<text transform="translate(14 %.1f) rotate(-90)" text-anchor="middle">%s</text></svg>`, (gridTop+baseY)/2, html.EscapeString(g.YLabel))
-	return b.String()
-}
-
-func longestName(names []string) (letters float64) {
-	for _, n := range names {
-		letters = max(letters, float64(utf8.RuneCountInString(n)))
-	}
-	return letters
+	fmt.Fprintf(&b, `<text transform="translate(14 %.1f) rotate(-90)" text-anchor="middle">%s</text>`,
+		(gridTop+baseY)/2, html.EscapeString(g.YLabel))
+	return frame(g.Title, edge, wide, high, b.String())
 }
 
 // extent returns the lowest and the highest value.

@@ -21,7 +21,8 @@ type Heatmap struct {
 // Space for the names of rows and columns.
 const (
 	heatLeft, heatTop = 74.0, 34.0
-	maxHeatCellSize   = 22.0 // maximum side length of a cell
+	maxHeatCellSize   = 22.0  // maximum side length of a cell
+	maxNameWidth      = 150.0 // a longer name of a row is shortened; the tooltips have all of it
 )
 
 // SVG returns the heat map as an svg element. The lightest shade stands for 0. If there are
@@ -29,23 +30,18 @@ const (
 func (h Heatmap) SVG() string {
 	var b strings.Builder
 	rows, columns := len(h.Rows), len(h.Columns)
-	side := min((width-heatLeft-right)/float64(max(columns, 1)), maxHeatCellSize)
+	edge := namesMargin(h.Rows)
+	side := min((width-edge-right)/float64(max(columns, 1)), maxHeatCellSize)
 	rowHeight := min(side, maxHeatCellSize, 420/float64(max(rows, 1)))
 	high := heatTop + rowHeight*float64(rows) + bottom
-	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
-		high, html.EscapeString(h.Title))
-	fmt.Fprintf(&b, `<text x="%g" y="18" font-weight="600">%s</text>`, heatLeft,
-		html.EscapeString(h.Title))
 	low, top, any := h.extent()
 	if !any {
-		fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="middle">no data</text></svg>`, width/2,
-			high-bottom/2)
-		return b.String()
+		return noData(h.Title, high)
 	}
 	for r, cells := range h.Cells {
 		for c, v := range cells {
 			if drawable(v) {
-				h.cell(&b, r, c, side, rowHeight, (v-low)/(top-low))
+				h.cell(&b, r, c, edge, side, rowHeight, (v-low)/(top-low))
 			}
 		}
 	}
@@ -54,8 +50,8 @@ func (h Heatmap) SVG() string {
 			continue
 		}
 		fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="end" font-size="%.1f">%s</text>`,
-			heatLeft-6, heatTop+rowHeight*(float64(r)+.5)+min(4, rowHeight*.4), min(12, max(rowHeight, 5)),
-			html.EscapeString(truncateName(name)))
+			edge-6, heatTop+rowHeight*(float64(r)+.5)+min(4, rowHeight*.4), min(12, max(rowHeight, 5)),
+			html.EscapeString(elideMiddle(name, maxNameWidth)))
 	}
 	baseY := heatTop + rowHeight*float64(rows)
 	for c, name := range h.Columns {
@@ -63,25 +59,31 @@ func (h Heatmap) SVG() string {
 			continue
 		}
 		fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle" font-size="%.1f">%s</text>`,
-			heatLeft+side*(float64(c)+.5), baseY+14, min(12, max(side*.6, 5)), html.EscapeString(name))
+			edge+side*(float64(c)+.5), baseY+14, min(12, max(side*.6, 5)), html.EscapeString(name))
 	}
 	fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`,
-		heatLeft+side*float64(columns)/2, baseY+32, html.EscapeString(h.XLabel))
-	fmt.Fprintf(&b, `<text transform="translate(12 %.1f) rotate(-90)" text-anchor="middle">%s</text></svg>`, heatTop+rowHeight*float64(rows)/2, html.EscapeString(h.YLabel))
-	return b.String()
+		edge+side*float64(columns)/2, baseY+32, html.EscapeString(h.XLabel))
+	drawYLabel(&b, h.YLabel, baseY)
+	return frame(h.Title, edge, width, high, b.String())
 }
 
-// truncateName shortens a row name to fit the margin. The tooltips show the full name.
-func truncateName(name string) string {
-	const maxTotal = 9
-	if letters := []rune(name); len(letters) > maxTotal {
-		return string(letters[:maxTotal-1]) + "…"
-	}
-	return name
+// namesMargin returns the width of the margin that holds the y label and the rows' names.
+func namesMargin(rows []string) float64 {
+	return max(heatLeft, 26+min(widest(rows), maxNameWidth))
+}
+
+// drawYLabel draws an upright label beside the rows, which end at baseY. It may reach from the
+// title to the x label.
+func drawYLabel(b *strings.Builder, label string, baseY float64) {
+	const from = heatTop - 10
+	to := baseY + bottom
+	label = elideMiddle(label, to-from)
+	fmt.Fprintf(b, `<text transform="translate(12 %.1f) rotate(-90)" text-anchor="middle">%s</text>`,
+		max((heatTop+baseY)/2, from+textWidth(label)/2), html.EscapeString(label))
 }
 
 // cell draws one cell, with a tooltip.
-func (h Heatmap) cell(b *strings.Builder, r, c int, side, rowHeight, share float64) {
+func (h Heatmap) cell(b *strings.Builder, r, c int, edge, side, rowHeight, share float64) {
 	format := h.Format
 	if format == "" {
 		format = "%g"
@@ -89,7 +91,7 @@ func (h Heatmap) cell(b *strings.Builder, r, c int, side, rowHeight, share float
 	words := fmt.Sprintf("%s %s, %s %s: "+format, h.YLabel, nameOf(h.Rows, r), h.XLabel,
 		nameOf(h.Columns, c), h.Cells[r][c])
 	fmt.Fprintf(b, `<rect class="k0" x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill-opacity="%.3f"><title>%s</title></rect>`,
-		heatLeft+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share, html.EscapeString(words))
+		edge+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share, html.EscapeString(words))
 }
 
 // labelStride returns n such that labelling every n-th cell avoids overlaps. Its arguments are the

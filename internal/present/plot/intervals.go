@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // Intervals is a forest plot: each row shows an estimate and its interval relative to 0. The chart
@@ -32,9 +31,9 @@ type Interval struct {
 const (
 	namesEnd, axisFrom, axisTo = 37.0, 41.0, 95.0
 	intervalsTop               = 42.0
-	maxNameLetters             = 15  // longer names are shortened, or written above their bars
-	wideAxisFrom               = 4.0 // start of the axis if the names are above the bars
-	maxLettersAbove            = 44
+	wideAxisFrom               = 4.0 // start of the axis if the names are above their rows
+	// phoneWidth is the chart's width in pixels on a small phone. The texts must fit there.
+	phoneWidth = 306.0
 	// manyIntervals is the number of rows above which the chart uses a smaller row height and
 	// repeats the axis at the bottom.
 	manyIntervals = 20
@@ -49,38 +48,49 @@ func (c Intervals) SVG() string {
 	x := c.scale()
 	above := c.namesAbove()
 	if above {
-		rowHeight, x.from = 36, wideAxisFrom
+		x.from = wideAxisFrom
 	}
-	baseY := intervalsTop + rowHeight*float64(len(c.Rows))
+	title := wrap(c.Title, phoneWidth/boldFactor)
+	topY := intervalsTop + extraHeight(title)
+	baseY := topY
+	var rows strings.Builder
+	for _, r := range c.Rows {
+		fmt.Fprintf(&rows, `<g><title>%s</title>`, html.EscapeString(r.Name+": "+r.Text))
+		if above {
+			baseY += r.drawNameAbove(&rows, baseY)
+		} else {
+			r.drawNameBeside(&rows, baseY+rowHeight/2)
+		}
+		c.drawValue(&rows, r, x, baseY+rowHeight/2)
+		rows.WriteString(`</g>`)
+		baseY += rowHeight
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg class="chart" style="max-width:none;overflow:visible;height:%gpx" `+
-		`role="img" aria-label="%s"><text y="14" font-weight="600">%[2]s</text>`, baseY+below,
-		html.EscapeString(c.Title))
+		`role="img" aria-label="%s">`, baseY+below, html.EscapeString(c.Title))
+	writeLines(&b, title, 0, 14, ` font-weight="600"`)
 	// Compute the tick spacing for a range that is 25% wider, so that the axis has at most five
 	// ticks.
 	step := niceStep((x.high - x.low) * 1.25)
 	for _, v := range ticks(math.Ceil(x.low/step)*step, x.high, step) {
 		fmt.Fprintf(&b, `<line class="grid" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(v),
-			intervalsTop, baseY)
+			topY, baseY)
 		const tick = `<text x="%.1f%%" y="%g" text-anchor="middle">%s</text>`
-		fmt.Fprintf(&b, tick, x.at(v), intervalsTop-6, tickLabel(v, step))
+		fmt.Fprintf(&b, tick, x.at(v), topY-6, tickLabel(v, step))
 		if len(c.Rows) > manyIntervals {
 			fmt.Fprintf(&b, tick, x.at(v), baseY+15, tickLabel(v, step))
 		}
 	}
 	fmt.Fprintf(&b, `<line class="tick" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(0),
-		intervalsTop, baseY)
-	for i, row := range c.Rows {
-		c.row(&b, row, x, intervalsTop+rowHeight*(float64(i)+.5), above)
-	}
-	return b.String() + `</svg>`
+		topY, baseY)
+	return b.String() + rows.String() + `</svg>`
 }
 
 // namesAbove reports whether the names need lines of their own, because one is too long to fit
-// beside its bar.
+// beside its row.
 func (c Intervals) namesAbove() bool {
-	return c.Bars && slices.ContainsFunc(c.Rows, func(r Interval) bool {
-		return utf8.RuneCountInString(r.Name) > maxNameLetters
+	return slices.ContainsFunc(c.Rows, func(r Interval) bool {
+		return textWidth(r.Name) > phoneWidth*namesEnd/100
 	})
 }
 
@@ -106,20 +116,26 @@ func (c Intervals) scale() scale {
 	return scale{low, widen(low, high, 1e-3), axisFrom, axisTo}
 }
 
-func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64, nameAbove bool) {
-	weight := 400
+func (r Interval) weight() string {
 	if r.Strong {
-		weight = 700
+		return ` font-weight="700"`
 	}
-	nameX, nameY, anchor, letters := namesEnd, y+4, "end", maxNameLetters
-	if nameAbove {
-		nameX, nameY, anchor, letters = wideAxisFrom+1, y-3, "start", maxLettersAbove
-		y += 8
-	}
-	fmt.Fprintf(b, `<g><title>%s</title><text x="%g%%" y="%g" text-anchor="%s" font-weight="%d">`+
-		`%s</text>`, html.EscapeString(r.Name+": "+r.Text), nameX, nameY, anchor, weight,
-		html.EscapeString(elideMiddle(r.Name, letters)))
-	defer b.WriteString(`</g>`)
+	return ""
+}
+
+func (r Interval) drawNameBeside(b *strings.Builder, y float64) {
+	writeLines(b, []string{r.Name}, fmt.Sprint(namesEnd, "%"), y+4, ` text-anchor="end"`+r.weight())
+}
+
+// drawNameAbove draws the name below y, and returns its height. Its outline hides the grid.
+func (r Interval) drawNameAbove(b *strings.Builder, y float64) float64 {
+	const x = wideAxisFrom + 1
+	lines := wrap(r.Name, phoneWidth*(100-x)/100)
+	writeLines(b, lines, fmt.Sprint(x, "%"), y+lineHeight-1, ` class="outlined"`+r.weight())
+	return lineHeight + extraHeight(lines)
+}
+
+func (c Intervals) drawValue(b *strings.Builder, r Interval, x scale, y float64) {
 	if !drawable(r.Value) {
 		return
 	}
@@ -139,19 +155,9 @@ func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64, nameA
 	// just beyond the ends of the axis.
 	if drawable(r.High - r.Low) {
 		fmt.Fprintf(b, `<line x1="%.2f%%" x2="%.2f%%" y1="%g" y2="%[3]g" `+
-			`style="stroke:var(%s);stroke-width:2"/>`, max(x.at(r.Low), namesEnd+1),
+			`style="stroke:var(%s);stroke-width:2"/>`, max(x.at(r.Low), x.from-3),
 			min(x.at(r.High), 100), y, colour)
 	}
 	fmt.Fprintf(b, `<circle cx="%.2f%%" cy="%g" r="4" `+
 		`style="stroke:var(%s);stroke-width:1.5;fill:var(%s)"/>`, x.at(r.Value), y, colour, fill)
-}
-
-// elideMiddle shortens a long name in the middle, because names often differ only at the start or
-// at the end.
-func elideMiddle(name string, limit int) string {
-	letters := []rune(name)
-	if len(letters) <= limit {
-		return name
-	}
-	return string(letters[:limit/2]) + "…" + string(letters[len(letters)-limit/2:])
 }

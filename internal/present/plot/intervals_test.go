@@ -11,7 +11,7 @@ import (
 func TestIntervals(t *testing.T) {
 	nan := math.NaN()
 	svg := Intervals{Title: "<gain>", Rows: []Interval{
-		{Name: "a very long name that ends in <1>", Value: 4, Low: 3, High: 5},
+		{Name: "a <1>", Value: 4, Low: 3, High: 5},
 		{Name: "b", Value: 0, Low: -1, High: 1}, {Name: "c", Value: 1, Low: -99, High: 99},
 		{Name: "d", Value: 2, Low: nan, High: nan}, {Name: "e", Value: nan, Low: nan, High: nan},
 	}}.SVG()
@@ -20,7 +20,7 @@ func TestIntervals(t *testing.T) {
 	}
 	for want, n := range map[string]int{"<circle": 4, "fill:var(--c0)": 1, "fill:var(--card)": 3,
 		`cx="50.00%"`: 1, `x1="77.00%" x2="95.00%"`: 1, `x1="38.00%" x2="100.00%"`: 1,
-		">a very … in &lt;1&gt;<": 1} {
+		">a &lt;1&gt;<": 1} {
 		if got := strings.Count(svg, want); got != n {
 			t.Errorf("%d times %s, want %d, in %s", got, want, n, svg)
 		}

@@ -88,7 +88,8 @@ const shapeStyle = `.chart .axis{stroke:var(--rule);fill:none}
 .chart text{fill:var(--ink)}.chart .line{fill:none;stroke-width:2}
 ` + colourStyle + `.chart .band{stroke:none;fill-opacity:.16}
 .chart .level{stroke-width:1.5;stroke-dasharray:6 4}.chart .tick{stroke:var(--ink)}
-.chart .mark{stroke:var(--bad);stroke-dasharray:4 3}.chart .marktext{fill:var(--bad);paint-order:stroke;stroke:var(--card);stroke-width:3px}`
+.chart .mark{stroke:var(--bad);stroke-dasharray:4 3}.chart .marktext{fill:var(--bad)}
+.chart .marktext,.chart .outlined{paint-order:stroke;stroke:var(--card);stroke-width:3px}`
 
 // These constants give the size of a chart without its legend, and the margins for its axes, in SVG
 // user units. A page scales a chart to the available width. The size is chosen so that the text is
@@ -100,8 +101,7 @@ const (
 	legendGap                = 7.0  // space between the axis and the legend
 	legendLeft               = left + 32
 	tickHeight               = 9.0
-	dateWidth, digitWidth    = 52.0, 9.0 // maximum widths of a date label and a digit
-	hourWidth                = 76.0      // maximum width of a date label with hours
+	digitWidth               = 9.0 // maximum width of a digit
 )
 
 // scale maps data values in [low, high] linearly to chart positions in [from, to].
@@ -111,19 +111,11 @@ func (s scale) at(v float64) float64 { return s.from + (v-s.low)/(s.high-s.low)*
 
 // SVG returns the chart as an svg element. A chart without points shows "no data".
 func (c Chart) SVG() string {
-	var b strings.Builder
-	legend := c.legend()
-	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %g" role="img" aria-label="%s">`,
-		width, height+legendLine*float64(len(legend))+legendGap*float64(min(1, len(legend))),
-		html.EscapeString(c.Title))
-	fmt.Fprintf(&b, `<text x="%g" y="18" font-weight="600">%s</text>`, left,
-		html.EscapeString(c.Title))
 	xLow, xHigh, yLow, yHigh, ok := c.extent()
 	if !ok {
-		fmt.Fprintf(&b, `<text x="%g" y="%g" text-anchor="middle">no data</text></svg>`, width/2,
-			height/2)
-		return b.String()
+		return noData(c.Title, height)
 	}
+	var b strings.Builder
 	step := niceStep(yHigh - yLow)
 	yLow, yHigh = math.Floor(yLow/step)*step, math.Ceil(yHigh/step)*step
 	x := scale{xLow, xHigh, left, width - right}
@@ -137,31 +129,36 @@ func (c Chart) SVG() string {
 	values, label := c.xTicks(xLow, xHigh)
 	for _, v := range values {
 		at, text := x.at(v), label(v)
-		if c.Hours {
-			at = min(at, width-hourWidth/2)
-		} else if c.Days {
-			at = min(at, width-dateWidth/2)
-		}
+		at = min(at, width-textWidth(text)/2)
 		fmt.Fprintf(&b, `<text x="%.1f" y="%g" text-anchor="middle">%s</text>`, at, height-bottom+18,
 			text)
 	}
 	fmt.Fprintf(&b, `<polyline class="axis" points="%g,%g %g,%g %g,%g"/>`, left, top, left,
 		height-bottom, width-right, height-bottom)
-	fmt.Fprintf(&b, `<text x="%g" y="%g" text-anchor="middle">%s</text>`, (left+width-right)/2,
-		height-8, html.EscapeString(c.XLabel))
+	xLabel := wrap(c.XLabel, width-left)
+	writeLines(&b, xLabel, (left+width-right)/2, height-6, ` text-anchor="middle"`)
 	c.draw(&b, x, y)
-	for i, e := range legend {
-		at := height + legendGap + legendLine*float64(i) + 2
+	high := c.drawLegend(&b, height+extraHeight(xLabel))
+	return frame(c.Title, left, width, high, b.String())
+}
+
+// drawLegend draws the legend below y, and returns where it ends.
+func (c Chart) drawLegend(b *strings.Builder, y float64) float64 {
+	for i, e := range c.legend() {
+		if i == 0 {
+			y += legendGap
+		}
 		across, up := 12., 0.
 		if e.class == "tick" {
 			across, up = 0, tickHeight/2
 		}
-		fmt.Fprintf(&b, `<line class="%s" x1="%g" x2="%g" y1="%g" y2="%g"/>`, e.class, left+12-across,
-			left+12+across, at-up, at+up)
-		fmt.Fprintf(&b, `<text x="%g" y="%g">%s</text>`, legendLeft, at+4, html.EscapeString(e.name))
+		fmt.Fprintf(b, `<line class="%s" x1="%g" x2="%g" y1="%g" y2="%g"/>`, e.class, left+12-across,
+			left+12+across, y+2-up, y+2+up)
+		name := wrap(e.name, width-legendLeft)
+		writeLines(b, name, legendLeft, y+6, "")
+		y += legendLine + extraHeight(name)
 	}
-	b.WriteString(`</svg>`)
-	return b.String()
+	return y
 }
 
 // legendEntry is one line of the legend.
@@ -278,7 +275,7 @@ func (c Chart) labelY(x float64, y scale) float64 {
 	var sum, n float64
 	for _, l := range c.Lines {
 		for i := range l.X {
-			if l.X[i] >= x {
+			if l.X[i] >= x && drawable(l.Y[i]) {
 				sum, n = sum+y.at(l.Y[i]), n+1
 			}
 		}
