@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
@@ -163,8 +164,11 @@ func modelDisclosures(m *choirv1.ModelCondition, hasTotals bool) (lines []string
 			of += " without this node's mean error"
 		}
 		second := scorecard.CardFigures(livequality.KindOf(m.Metric))[1].Key
-		lines = append(lines, fmt.Sprintf("model %s, %s and then each baseline, up to %s: %s %v, %s %v",
-			m.Model, of, date(c.Day), m.Metric, c.First, second, c.Second))
+		lines = append(lines,
+			fmt.Sprintf("model %s, %s of %s up to %s: %s", m.Model, m.Metric, of, date(c.Day),
+				describeCard(c.First, m.Metric)),
+			fmt.Sprintf("model %s, %s of %s up to %s: %s", m.Model, second, of, date(c.Day),
+				describeCard(c.Second, m.Metric)))
 	}
 	if len(m.LateInputs) > 0 {
 		lines = append(lines, fmt.Sprintf("model %s: these inputs change after the prediction: %s",
@@ -182,4 +186,27 @@ func modelDisclosures(m *choirv1.ModelCondition, hasTotals bool) (lines []string
 			m.Model, d.Column, source, d.Percent, d.How, date(d.Day)))
 	}
 	return lines
+}
+
+// describeCard formats one list of a LiveCard: the model's value, and then each baseline's. The
+// model's primary metric determines the baselines' names.
+func describeCard(values []float32, metric string) string {
+	var parts []string
+	for i, v := range values {
+		part := format.Metric(float64(v))
+		if i > 0 {
+			part = baselineName(scorecard.Baseline(i-1), metric) + " " + part
+		}
+		parts = append(parts, part)
+	}
+	return strings.Replace(strings.Join(parts, ", "), ", ", "; baselines: ", 1)
+}
+
+// baselineName also tells the moving averages apart.
+func baselineName(b scorecard.Baseline, metric string) string {
+	name := b.NameOnNode(metric)
+	if b >= scorecard.MovingAverage && b < scorecard.Smoothing {
+		name += " of " + format.Count(history.AverageWindows[b-scorecard.MovingAverage], "step")
+	}
+	return name
 }

@@ -48,3 +48,29 @@ func TestAReplayDraftsTheSchemaOfTry(t *testing.T) {
 		}
 	}
 }
+
+// A courier that starts in the second half decides the label. A deployed job would not know it.
+func TestAReplayDoesNotKnowLaterCategories(t *testing.T) {
+	tier.Long.Require(t)
+	rng := rand.New(rand.NewPCG(1, 1))
+	rows := "day,courier,weight,late\n"
+	for i := range 1200 {
+		courier := []string{"alba", "corro", "newcomer"}[rng.IntN(2+i/600)]
+		rows += fmt.Sprintf("2020-03-%02d,%s,%.2f,%t\n", 1+i/50, courier, 9*rng.Float64(),
+			courier == "newcomer" || rng.IntN(5) == 0)
+	}
+	dir := t.TempDir()
+	file := filepath.Join(dir, "parcels.csv")
+	if err := os.WriteFile(file, []byte(rows), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, errs, code := choir(t, "simulate", "replay", file, "--label", "late", "--from", "2020-03-13",
+		"--every", "6d", "--out", dir)
+	text, err := os.ReadFile(filepath.Join(dir, "schema.yaml"))
+	if code != exitOK || err != nil {
+		t.Fatalf("%v: %s", err, errs)
+	}
+	if !strings.Contains(string(text), "corro") || strings.Contains(string(text), "newcomer") {
+		t.Errorf("the replay drafts\n%s", text)
+	}
+}

@@ -127,11 +127,13 @@ func (r Interval) drawNameBeside(b *strings.Builder, y float64) {
 	writeLines(b, []string{r.Name}, fmt.Sprint(namesEnd, "%"), y+4, ` text-anchor="end"`+r.weight())
 }
 
-// drawNameAbove draws the name below y, and returns its height. Its outline hides the grid.
+// drawNameAbove draws the name below y, and returns its height. A rule separates it from the
+// previous row, and its outline hides the grid.
 func (r Interval) drawNameAbove(b *strings.Builder, y float64) float64 {
 	const x = wideAxisFrom + 1
 	lines := wrap(r.Name, phoneWidth*(100-x)/100)
-	writeLines(b, lines, fmt.Sprint(x, "%"), y+lineHeight-1, ` class="outlined"`+r.weight())
+	fmt.Fprintf(b, `<line class="grid" x1="0" x2="100%%" y1="%g" y2="%[1]g"/>`, y)
+	writeLines(b, lines, fmt.Sprint(x, "%"), y+lineHeight, ` class="outlined"`+r.weight())
 	return lineHeight + extraHeight(lines)
 }
 

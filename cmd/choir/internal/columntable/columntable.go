@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 )
@@ -145,11 +146,11 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 		add(part.Part != "" && part.Of == own.Name, part.Part)
 	}
 	if label && s.Problem().IsForecast() {
-		details = append(details, "forecast "+s.History.Horizon+" ahead")
+		details = append(details, "forecast "+leadtime.Text(s.History.Horizon, s.History.Step)+" ahead")
 	}
 	h := s.History
 	if s.Problem() == schemas.Totals {
-		add(label, "summed in steps of "+h.Step)
+		add(label, "summed in steps of "+leadtime.Text(h.Step, h.Step))
 		add(slices.Contains(schemas.EntityColumns(s, h.By[0]), own.Name), "identifies a series")
 		add(has[Input] && !slices.Contains(h.Plans, own.Name), "attribute")
 		add(slices.Contains(h.Plans, own.Name), "plan")

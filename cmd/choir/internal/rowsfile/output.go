@@ -102,6 +102,8 @@ type SchemaSource struct {
 	// Review, if not nil, is called before the table of columns is shown and the schema becomes
 	// text. The shops have their format options by then. It may change an inferred draft.
 	Review func(SchemaSource, *cli.Terminal, *infer.Draft, []shopsfile.Shop) (*leakage.Report, error)
+	// Restrict, if not nil, lets WriteSchema's caller remove values from an inferred draft.
+	Restrict func(*infer.Draft, dialects.Options) error
 	// Show, if not nil, receives the table of columns, which otherwise goes to standard error.
 	Show      func(*columntable.Table) error
 	summaries *[]infer.Summary  // see infer.JointOptions
@@ -138,6 +140,9 @@ func (from SchemaSource) reviewForReplay(
 		keepDateColumn(t, &Drafted{Draft: d, Read: shops[0].Read}, from)
 	}
 	ignorePeriod(d, from.Time)
+	if from.Restrict != nil && len(d.Questions) == 0 { // a question stops the command
+		return report, from.Restrict(d, shops[0].Read)
+	}
 	return report, nil
 }
 

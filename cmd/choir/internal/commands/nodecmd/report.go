@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/plot"
 	"choir.example/internal/present/theme"
@@ -100,7 +101,7 @@ func (r report) render() ([]byte, error) {
 		"seconds":  func(n int64) time.Duration { return time.Duration(n) * time.Second },
 		"isBetter": func(v scorecard.Verdict) bool { return v == scorecard.Better },
 	}).Parse(reportHTML)).Execute(&page, r)
-	return format.ShowBidi(r.reader.Fill(page.Bytes())), err
+	return names.ShowHTML(format.ShowBidi(r.reader.Fill(page.Bytes()))), err
 }
 
 // RenderReport returns the page of --report for a node without a privacy policy.

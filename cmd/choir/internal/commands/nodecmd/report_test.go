@@ -71,3 +71,20 @@ func TestReportReplacesOnlyReportsAndEmptyFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestReportShowsNamesInsteadOfIdentifiers(t *testing.T) {
+	page, err := report{Status: &node.Status{Name: "u5317-u4eac-u5e97"}}.render()
+	if err != nil || !strings.Contains(string(page), "<h1>北京店 ") {
+		t.Errorf("%v: %s", err, page)
+	}
+}
+
+func TestAStoppedNodeDoesNotLookHealthy(t *testing.T) {
+	for _, running := range []bool{true, false} {
+		page, err := report{Status: &node.Status{Running: running}}.render()
+		if err != nil || strings.Contains(string(page), "No alerts") != running ||
+			strings.Contains(string(page), "The node is stopped") == running {
+			t.Errorf("running %v: %v: %s", running, err, page)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/workflow/replay"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
@@ -34,7 +35,7 @@ type replayCommand struct {
 	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random, keeping customers and series together." placeholder:"COLUMN" group:"Federation:"`
 	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: the basket recommender for a purchase log, trees for a forecast, and otherwise network." enum:"network,trees,counts," default:""`
 	Job      string `help:"Train with this job file instead of --model. The job runs after each period, regardless of its 'every' setting." placeholder:"FILE" type:"path"`
-	Schema   string `help:"Use this schema. Default: the schema of --job, or the one that choir try drafts from the whole file." placeholder:"FILE" type:"path"`
+	Schema   string `help:"Use this schema. Default: the schema of --job, or a draft as in choir try, with the values and ranges of the first model's rows." placeholder:"FILE" type:"path"`
 	Seed     uint64 `help:"Random seed for assigning rows to nodes and for training." placeholder:"N"`
 	Out      string `help:"Write the output files to DIR. Default: the data file's name followed by -replay." placeholder:"DIR"`
 	Force    bool   `help:"Overwrite the files of an earlier replay."`
@@ -145,22 +146,19 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	}
 	source.Read, err = out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
 		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Dated: true, Open: c.Open,
-		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
+		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true},
+		Restrict: func(d *infer.Draft, read dialects.Options) error {
+			return c.hideFuture(d, read, source)
+		}})
 	if err != nil {
 		return nil, err
 	}
 	if source.Schema, err = rowsfile.ReadTableSchema(out.Path(rowsfile.SchemaFile)); err != nil {
 		return nil, err
 	}
-	rows, err := rowsfile.OpenTable(c.File)
+	file, err := c.readRows(source)
 	if err != nil {
 		return nil, err
-	}
-	defer rows.Close()
-	source.File = rows
-	file, err := replay.Read(source)
-	if err != nil {
-		return nil, rowsfile.WithHint(err)
 	}
 	// Print the warnings about skipped rows only with --schema. Without that flag, schema inference
 	// has already printed them.
@@ -174,6 +172,37 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 		fmt.Fprintf(t.Err, "warning: rows skipped because they have no time value: %d\n", file.Undated)
 	}
 	return file, nil
+}
+
+func (c *replayCommand) readRows(source replay.Source) (*replay.File, error) {
+	rows, err := rowsfile.OpenTable(c.File)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	source.File = rows
+	file, err := replay.Read(source)
+	if err != nil {
+		return nil, rowsfile.WithHint(err)
+	}
+	return file, nil
+}
+
+// hideFuture removes from a draft the values and ranges that the first model's rows do not have.
+func (c *replayCommand) hideFuture(
+	d *infer.Draft, read dialects.Options, source replay.Source,
+) error {
+	source.Schema = d.Schema
+	source.Read = read
+	file, err := c.readRows(source)
+	if err != nil {
+		return err
+	}
+	for _, column := range file.HideFuture(d.Schema) {
+		d.Notes[column] = strings.TrimPrefix(
+			d.Notes[column]+"; omits values that occur only after the first model's rows", "; ")
+	}
+	return nil
 }
 
 // job loads the job file given by --job. Without that flag, it writes and loads a default job file.

@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"io"
+	"math"
 
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/scorecard"
@@ -178,9 +179,14 @@ func (r *Result) chart(f task.Figure) plot.Chart {
 	for _, p := range r.Periods {
 		for i, of := range p.bySource() {
 			l := &c.Lines[i]
-			if y, known := of[f.Key]; known {
-				l.Name, l.X, l.Y = r.Sources()[i], append(l.X, p.x), append(l.Y, y)
+			y, known := of[f.Key]
+			if known {
+				l.Name = r.Sources()[i]
+			} else {
+				y = math.NaN() // breaks the line
 			}
+			l.X = append(l.X, p.x)
+			l.Y = append(l.Y, y)
 		}
 		if previous.Release > 0 {
 			c.Ticks.X = append(c.Ticks.X, p.x)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -42,6 +43,18 @@ func (r *Result) WriteHTML(w io.Writer) error {
 	}
 	return page.Write(w, map[string]any{"R": r, "Charts": charts, "Largest": r.largestSeries,
 		"Gains": r.gainsChart(), "Columns": r.columnsChart(), "Slices": r.slicesChart()})
+}
+
+// ShortenedNames returns a sentence for each node whose name is too short to tell its file.
+func (r *Result) ShortenedNames() (notes []string) {
+	for _, f := range r.files {
+		file := filepath.Base(f.Path)
+		stem, _, _ := strings.Cut(file, ".")
+		if r.nodePerFile && f.Node == names.ID(stem) && !names.Fits(stem) {
+			notes = append(notes, fmt.Sprintf("Node %s has the file %s.", names.Display(f.Node), file))
+		}
+	}
+	return notes
 }
 
 // gainsChart plots the overall gain, followed by each node's gain in descending order. Nodes

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/eval/scorecard"
@@ -103,8 +104,8 @@ func (r *Result) SplitNotes() (all []string) {
 
 // Ahead says how far ahead the test rows of time series are forecast.
 func (r *Result) Ahead() string {
-	if r.BestModel.data.Schema.Problem() == schemas.Totals {
-		return "up to " + r.Series.Horizon
+	if s := r.BestModel.data.Schema; s.Problem() == schemas.Totals {
+		return "up to " + leadtime.Text(r.Series.Horizon, s.History.Step)
 	}
 	return r.Series.Horizon
 }
@@ -203,11 +204,11 @@ func (r *Result) SharedNote() string {
 		strings.Join(each, ", ")
 }
 
-// ImprovedNote explains why ImprovedNodes counts fewer nodes than there are, or returns "".
+// ImprovedNote explains why NodesAhead counts fewer nodes than there are, or returns "".
 func (r *Result) ImprovedNote() string {
 	for _, m := range r.Models {
 		if _, evaluated := m.countImproved(); evaluated < r.Nodes {
-			return fmt.Sprintf("nodes improved: counts only those of the %d nodes whose test rows can "+
+			return fmt.Sprintf("nodes ahead: counts only those of the %d nodes whose test rows can "+
 				"tell the models apart", r.Nodes)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/present/names"
@@ -15,7 +16,8 @@ import (
 
 // Chart plots the errors at all lead times.
 func (b *ByLead) Chart() plot.Chart {
-	c := plot.Chart{Title: "RMSE (lower is better)", XLabel: "lead time in steps of " + b.Step}
+	c := plot.Chart{Title: "RMSE (lower is better)",
+		XLabel: "lead time in steps of " + leadtime.Text(b.Step, b.Step)}
 	for k, f := range b.Forecasts {
 		line := plot.Line{Name: b.display(k), Y: f.RMSE, Dashed: k > 0}
 		for i := range f.RMSE {
@@ -55,8 +57,9 @@ func (m *Model) largestSeries(f *fleet) (charts []plot.Chart) {
 	slices.SortStableFunc(all, func(a, b plottedSeries) int { return cmp.Compare(b.sold, a.sold) })
 	for _, p := range all[:min(len(all), maxShown)] {
 		c := m.seriesChart(recipe, p, horizon)
+		c.Title = cmp.Or(c.Title, f.data.Schema.Label) // the node's only series has no name
 		if !f.oneShop {
-			c.XLabel = names.Display(f.evaluated[p.node].name) + ", " + c.XLabel
+			c.Title = names.Display(f.evaluated[p.node].name) + ": " + c.Title
 		}
 		charts = append(charts, c)
 	}

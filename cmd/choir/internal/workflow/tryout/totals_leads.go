@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
@@ -92,8 +93,8 @@ func (f *fleet) leadSamples(
 
 // Title describes the numbers in Table.
 func (b *ByLead) Title() string {
-	return fmt.Sprintf("RMSE by lead time in steps of %s, each on the same %s", b.Step,
-		format.Count(b.Totals, "test total"))
+	return fmt.Sprintf("RMSE by lead time in steps of %s, each on the same %s",
+		leadtime.Text(b.Step, b.Step), format.Count(b.Totals, "test total"))
 }
 
 // display returns the name under which the k-th forecast is shown.

@@ -157,7 +157,8 @@ func TestTotalsAreScoredByLeadAndPlotted(t *testing.T) {
 		}
 	}
 	top := r.largestSeries[0]
-	if f := top.Lines[0]; len(r.largestSeries) != 6 || top.Title != "<i7>" || len(f.High) != 7 ||
+	if f := top.Lines[0]; len(r.largestSeries) != 6 || len(f.High) != 7 ||
+		!strings.HasSuffix(top.Title, ": <i7>") ||
 		math.Abs(f.Y[6]-129) > 9 || !strings.HasSuffix(top.XLabel, "from "+day(53-730)) {
 		t.Errorf("%+v", top)
 	}

@@ -150,8 +150,9 @@ type Result struct {
 
 	task            task.Task
 	inputsDigest    string // see job.Backtest.Inputs
-	nodePerFile     bool   // each file is one node
-	lacksNodeColumn bool   // the nodes' data differ, but no column identifies a row's node
+	files           []File
+	nodePerFile     bool // each file is one node
+	lacksNodeColumn bool // the nodes' data differ, but no column identifies a row's node
 
 	englishEncoder bool // true if one of the text encoders supports only English
 
@@ -344,16 +345,27 @@ func (m *Model) replaces(best *Model) bool {
 
 func newResult(c Config) *Result {
 	r := &Result{Label: c.Schema.Label, NodesBy: c.NodesBy, Seed: c.Seed,
-		nodePerFile: len(c.Files) > 1, inputsDigest: job.InputsDigest(c.Schema)}
+		files: c.Files, nodePerFile: len(c.Files) > 1,
+		inputsDigest: job.InputsDigest(c.Schema)}
 	r.describeLabel(c)
 	return r
 }
 
-// ImprovedNodes returns "N of M", where N is the number of nodes on which the federated model beats
-// the best local model, and M is the number of nodes with enough test rows for a comparison.
-func (m *Model) ImprovedNodes() string {
+// NodesAhead returns "N of M", where N is the number of nodes whose gain is above 0, significantly
+// or not, and M is the number of nodes with enough test rows for a comparison.
+func (m *Model) NodesAhead() string {
 	improved, evaluated := m.countImproved()
 	return fmt.Sprintf("%d of %d", improved, evaluated)
+}
+
+// NodesClearlyAhead returns the number of nodes whose gain is significantly above 0.
+func (m *Model) NodesClearlyAhead() (count int) {
+	for _, n := range m.Nodes {
+		if n.Gain.ClearlyAbove() {
+			count++
+		}
+	}
+	return count
 }
 
 func (m *Model) countImproved() (improved, evaluated int) {

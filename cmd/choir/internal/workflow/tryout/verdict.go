@@ -172,8 +172,8 @@ func (r *Result) Headline() string {
 		}
 		return "The comparison is inconclusive"
 	case betterForSome:
-		return "Federated training improves on local training " +
-			"for only " + r.BestModel.ImprovedNodes() + " nodes"
+		return "Federated training improves on local training overall, " +
+			"but is ahead on only " + r.BestModel.NodesAhead() + " nodes"
 	}
 	return "Federated training improves on local training for this data"
 }
