@@ -49,15 +49,15 @@ func TestAReplayDraftsTheSchemaOfTry(t *testing.T) {
 	}
 }
 
-// A courier that starts in the second half decides the label. A deployed job would not know it.
+// A brand that arrives in the second half decides the label. A deployed job would not know it.
 func TestAReplayDoesNotKnowLaterCategories(t *testing.T) {
 	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 1))
-	rows := "day,courier,weight,late\n"
+	rows := "day,brand,weight,late\n"
 	for i := range 1200 {
-		courier := []string{"alba", "corro", "newcomer"}[rng.IntN(2+i/600)]
-		rows += fmt.Sprintf("2020-03-%02d,%s,%.2f,%t\n", 1+i/50, courier, 9*rng.Float64(),
-			courier == "newcomer" || rng.IntN(5) == 0)
+		brand := []string{"alba", "corro", "newcomer"}[rng.IntN(2+i/600)]
+		rows += fmt.Sprintf("2020-03-%02d,%s,%.2f,%t\n", 1+i/50, brand, 9*rng.Float64(),
+			brand == "newcomer" || rng.IntN(5) == 0)
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "parcels.csv")
