@@ -56,11 +56,32 @@ func startFederation(
 		return n, nil, err
 	}
 	n = node{first.URL, strings.TrimSpace(string(token))}
+	if err := awaitModel(ctx, n, time.Second); err != nil {
+		stop()
+		return n, nil, fmt.Errorf("%w\n%s", err, &messages)
+	}
 	if err := n.setCatalogue(catalogue); err != nil {
 		stop()
 		return n, nil, err
 	}
 	return n, stop, nil
+}
+
+// awaitModel waits until the node recommends. On a busy machine, choir up may report its nodes
+// before the training has ended.
+func awaitModel(ctx context.Context, n node, interval time.Duration) error {
+	const maxAttempts = 120
+	for attempt := 1; ; attempt++ {
+		_, err := n.recommend(inputs{"history": ""}, object{"k": 1})
+		if err == nil || attempt == maxAttempts {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(interval):
+		}
+	}
 }
 
 // writeFederation writes the files that choir up reads.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/leadtime"
 )
 
 // Table describes the columns of a draft. Scripts depend on its JSON encoding, which has no examples.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/leadtime"
 )
 
 // Summary describes in one line how the rows were split and assigned to nodes.

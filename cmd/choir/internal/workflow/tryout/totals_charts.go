@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
+	"choir.example/internal/present/leadtime"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/plot"
 )

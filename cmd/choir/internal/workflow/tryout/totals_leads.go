@@ -5,10 +5,10 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/cmd/choir/internal/leadtime"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/leadtime"
 )
 
 // maxLeadForecasts bounds the totals that ByLead scores, times their lead times.
