@@ -136,12 +136,19 @@ func (g *gauges) setNodes(nodes []*choirv1.NodeStatus, now time.Time) {
 }
 
 func (g *gauges) setModel(s *state.State, model string, groups []*choirv1.UptakeGroup) {
+	const away = "away" // replaces what an offline node has last reported
 	states := map[string]float64{rollout.Current: 0, rollout.Behind: 0, rollout.Blocked: 0,
-		rollout.Withdrawn: 0, rollout.Unused: 0, rollout.Unknown: 0}
+		rollout.Withdrawn: 0, rollout.Unused: 0, rollout.Unknown: 0, away: 0}
 	releases := map[string]float64{}
 	for _, group := range groups {
-		states[group.Uptake.State] += float64(group.Nodes)
-		releases[rollout.Release(group.Uptake)] += float64(group.Nodes)
+		uptake := group.Uptake.State
+		release := rollout.Release(group.Uptake)
+		if group.Away > 0 {
+			uptake = away
+			release = away
+		}
+		states[uptake] += float64(group.Nodes)
+		releases[release] += float64(group.Nodes)
 	}
 	for name, n := range states {
 		g.set("choir_coordinator_nodes_by_uptake",

@@ -122,6 +122,7 @@ func motleyFleet(s *state.State, now time.Time) (nodes []*choirv1.NodeStatus) {
 			LastContactMs:        now.Add(-time.Duration(i) * time.Minute).UnixMilli(),
 			CertificateExpiresMs: now.Add(time.Duration(i) * time.Hour).UnixMilli()}
 		n.Report.Version = fmt.Sprint("v\xff", i)
+		n.Present = i < 4000
 		n.Uptake = []*choirv1.Uptake{rolloutStatus(s, "toy", n)}
 		nodes = append(nodes, n)
 	}
@@ -146,14 +147,20 @@ func TestFleetMetricsAreBounded(t *testing.T) {
 		for _, m := range family.Metric {
 			series++
 			sums[family.GetName()] += m.Gauge.GetValue()
+			for _, label := range m.Label {
+				if label.GetValue() == "away" {
+					sums[family.GetName()+" away"] += m.Gauge.GetValue()
+				}
+			}
 		}
 	}
-	if series != 67+18 {
-		t.Errorf("%d series, want 67, and 18 for a model without figures", series)
+	if series != 68+18 {
+		t.Errorf("%d series, want 68, and 18 for a model without figures", series)
 	}
 	for name, want := range map[string]float64{"nodes_blocked": 2500, "nodes_expiring": 48,
 		"nodes_silent": 4999 - 60 + 4999 - 1440, "nodes_by_version": 5000, "nodes_by_release": 5000,
-		"nodes_by_uptake": 5000, "canary": 1} {
+		"nodes_by_uptake": 5000, "canary": 1,
+		"nodes_by_uptake away": 1000, "nodes_by_release away": 1000} {
 		if got := sums["choir_coordinator_"+name]; got != want {
 			t.Errorf("%s adds up to %v, want %v", name, got, want)
 		}

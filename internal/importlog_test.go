@@ -1,6 +1,7 @@
 package internal_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +40,7 @@ func TestUsualGap(t *testing.T) {
 func TestOnlyAFileEndsARefusal(t *testing.T) {
 	var r importlog.Record
 	r.TakeFile(onDay(0), 7)
-	r.Refusal = r.Refuse(onDay(0), importlog.ImportedBefore)
+	r.Refusal = r.Refuse(onDay(0), importlog.ImportedBefore, "a.csv")
 	r.Arrive(onDay(1))
 	read, err := importlog.Decode(r.Encode())
 	if err != nil || read != r || !read.StillRefused() {
@@ -48,5 +49,30 @@ func TestOnlyAFileEndsARefusal(t *testing.T) {
 	r.TakeFile(onDay(1), 8)
 	if r.StillRefused() || r.Refusal.Kind != importlog.ImportedBefore {
 		t.Errorf("after a file: %+v", r)
+	}
+}
+
+func TestARefusalKeepsBothEndsOfALongName(t *testing.T) {
+	var r importlog.Record
+	for day := range 20_000 {
+		r.TakeFile(onDay(day), 0xffff)
+	}
+	name := "orders-" + strings.Repeat("订单", 40) + "-0107.csv"
+	r.Refusal = r.Refuse(onDay(0).Add(59*time.Minute), importlog.ImportedBefore, "in/"+name)
+	if got := r.Refusal.File; got != "orders-订单订单订单订…订单订单订单-0107.csv" {
+		t.Error(got)
+	}
+	if n := len(r.Encode()); n > 128 {
+		t.Errorf("%d bytes", n)
+	}
+}
+
+func TestARefusalOfVersion6HasItsHour(t *testing.T) {
+	var r importlog.Record
+	r.Refusal = r.Refuse(onDay(0).Truncate(time.Hour), importlog.BadRows, "")
+	encoded := r.Encode()
+	read, err := importlog.Decode(encoded[:len(encoded)-2]) // without the last two fields
+	if err != nil || read != r {
+		t.Errorf("%+v, %v; want %+v", read, err, r)
 	}
 }

@@ -39,7 +39,7 @@ func maskTable(t *testing.T, n *Node, table *store.Store) {
 
 func rejectImport(t *testing.T, table *store.Store) {
 	t.Helper()
-	if err := table.NoteRefusal(t.Context(), importlog.OtherColumns); err != nil {
+	if err := table.NoteRefusal(t.Context(), importlog.OtherColumns, "a.csv"); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -297,7 +297,8 @@ func (d *dataRoutes) handleRefusal(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return struct{}{}, table.NoteRefusal(r.Context(), importlog.Kind(r.URL.Query().Get("kind")))
+	q := r.URL.Query()
+	return struct{}{}, table.NoteRefusal(r.Context(), importlog.Kind(q.Get("kind")), q.Get("file"))
 }
 
 func (d *dataRoutes) handleDryRun(r *http.Request) (any, error) {

@@ -122,7 +122,7 @@ func (c *Controller) ImportIDX(
 	if len(b) == 0 {
 		// Record the rejected file on the node. A failure to record it is ignored, because the
 		// caller needs the error about the empty label file.
-		_ = c.NoteRefusal(ctx, importlog.Unreadable)
+		_ = c.NoteRefusal(ctx, importlog.Unreadable, src.Name)
 		return store.Imported{},
 			usererr.WithKind(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
 				store.ErrNotImported)
@@ -135,8 +135,9 @@ func (c *Controller) ImportIDX(
 
 // NoteRefusal records in the table's import log that a command rejected a file without sending it
 // to the node. See Store.NoteRefusal.
-func (c *Controller) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
-	path := c.path("refusal") + "&kind=" + url.QueryEscape(string(kind))
+func (c *Controller) NoteRefusal(ctx context.Context, kind importlog.Kind, file string) error {
+	path := c.path("refusal") + "&kind=" + url.QueryEscape(string(kind)) +
+		"&file=" + url.QueryEscape(file)
 	return c.call(ctx, http.MethodPost, path, nil, &struct{}{})
 }
 

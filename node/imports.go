@@ -8,7 +8,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ImportEvent is an import, or a rejected file. Of the latter, only the hour and reason are known.
+// ImportEvent is an import, or a rejected file.
 type ImportEvent struct {
 	Table    string    `json:"table"`
 	Time     time.Time `json:"time"`
@@ -21,15 +21,12 @@ func recentImports(tables []*store.Store) (all []ImportEvent) {
 	for _, table := range tables {
 		name, log, imports := table.Schema().Name, table.ImportLog(), table.List()
 		slices.SortStableFunc(imports, func(a, b store.Import) int { return a.Time.Compare(b.Time) })
-		rejected := log.Refusal.At.Time().UTC()
 		for _, one := range imports[max(0, len(imports)-5):] {
 			all = append(all, ImportEvent{name, one.Time, one.File, one.Rows, ""})
-			if log.StillRefused() && one.Time.Truncate(time.Hour).Equal(rejected.Truncate(time.Hour)) {
-				rejected = one.Time // it followed this import
-			}
 		}
-		if log.Refusal.Kind != "" {
-			all = append(all, ImportEvent{Table: name, Time: rejected, Rejected: string(log.Refusal.Kind)})
+		if r := log.Refusal; r.Kind != "" {
+			all = append(all,
+				ImportEvent{Table: name, Time: r.Time().UTC(), File: r.File, Rejected: string(r.Kind)})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b ImportEvent) int { return a.Time.Compare(b.Time) })

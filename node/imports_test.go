@@ -44,12 +44,25 @@ func TestTableConditionsOfARunningNode(t *testing.T) {
 		}
 		days.Add(1)
 	}
-	if err := c.Table("toy").NoteRefusal(t.Context(), importlog.Unreadable); err != nil {
+	if err := c.Table("toy").NoteRefusal(t.Context(), importlog.Unreadable, "in/b.csv"); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.WantError(t, c.NoteRefusal(t.Context(), "anna.csv is gone"), "unknown kind")
+	nodetest.WantError(t, c.NoteRefusal(t.Context(), "anna.csv is gone", ""), "unknown kind")
 	last := start.Add(3 * day)
 	check(&choirv1.TableCondition{Table: "toy", ImportedMs: last.UnixMilli(),
 		ArrivedMs: last.UnixMilli(), UsualGapHours: 24, Refusal: "unreadable", StillRefused: true,
 		RefusedMs: last.Add(day).UnixMilli()})
+
+	// An old file neither ends the rejection nor replaces it.
+	days.Add(1)
+	_, err := c.Import(t.Context(), strings.NewReader(nodetest.CSV(1)), Source{Name: "a.csv"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	tables, _ := n.tables.All()
+	want := ImportEvent{Table: "toy", Time: last.Add(day + time.Minute).UTC(), File: "b.csv",
+		Rejected: "unreadable"}
+	if got := recentImports(tables)[0]; got != want || !n.tableConditions()[0].StillRefused {
+		t.Errorf("%v, want %v", got, want)
+	}
 }

@@ -90,7 +90,8 @@ const openDetails = `document.querySelectorAll("details").forEach(d => d.open = 
 // stickingOut is a script that lists the elements that scroll horizontally and the chart labels
 // that are cut off.
 const stickingOut = `[
-	...[...document.querySelectorAll("html, .card, nav")].filter(e => e.scrollWidth > e.clientWidth),
+	...[...document.querySelectorAll("html, .card, nav, td.head, td.serves")]
+		.filter(e => e.scrollWidth > e.clientWidth),
 	...[...document.querySelectorAll("svg text")].filter(e => {
 		const text = e.getBoundingClientRect(), chart = e.closest("svg").getBoundingClientRect()
 		return text.left < chart.left || text.right > chart.right

@@ -36,6 +36,7 @@ func TestATableLearnsOfRefusalsThatNeverReachIt(t *testing.T) {
 		n.write("calls.yaml", schema, "calls", "z, kind: boolean")
 		n.write("a.csv", "x,y\n1,true\n")
 		n.write("b.csv", "x,y\n2,false\n")
+		n.write("c.csv", "x,y\n4,false\n")
 		n.write("bad.csv", "x,y\n3,maybe\n")
 		n.write("calls.csv", "z,y\ntrue,true\n")
 		for _, step := range []struct {
@@ -47,8 +48,10 @@ func TestATableLearnsOfRefusalsThatNeverReachIt(t *testing.T) {
 			{"./gone.csv", importlog.Unreadable},
 			{"./bad.csv --bad-rows ./list.csv", importlog.BadRows},
 			{"./b.csv --schema ./other.yaml", importlog.OtherColumns},
-			{"./a.csv", importlog.ImportedBefore},
+			{"./a.csv", importlog.OtherColumns},
 			{"./b.csv", ""},
+			{"./a.csv", importlog.ImportedBefore},
+			{"./c.csv", ""},
 			{"./calls.csv --schema ./calls.yaml", ""},
 			{"./gone.csv", ""}, // the target table is unknown
 			{"./gone.csv --schema ./calls.yaml", ""},

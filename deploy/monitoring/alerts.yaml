@@ -167,7 +167,7 @@ groups:
         expr: max by (severity) (choir_coordinator_concerns{kind="silent"}) > 0
         for: 15m
         annotations:
-          summary: Nodes have not contacted a coordinator for longer than a weekend
+          summary: Offline nodes have missed a run, or have been offline for longer than a weekend
           description: Run choir status to list the nodes. Start them, or revoke any that are permanently gone.
 
       - alert: ChoirNodesNotReady

@@ -158,8 +158,8 @@ func (s *Store) ImportLog() importlog.Record { return s.table.ImportLog() }
 
 // NoteRefusal records that a file for this table was rejected before it reached Import. If the
 // table is not writable, the record is kept in memory until the table is closed.
-func (s *Store) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
-	return s.table.NoteRefusal(ctx, kind)
+func (s *Store) NoteRefusal(ctx context.Context, kind importlog.Kind, file string) error {
+	return s.table.NoteRefusal(ctx, kind, file)
 }
 
 // DryRun simulates SetSchema followed by an import, and returns the result without changing

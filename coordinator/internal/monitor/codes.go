@@ -58,20 +58,22 @@ func (a *assessor) checkCodes() {
 	})
 	counts := map[string]int{}
 	others := map[string][]string{}
+	models := map[string][]string{} // of the codes in `others`
 	for _, c := range byCount {
 		x := alerts.OfCode(&choirv1.AlertCode{Code: c.code, Subject: c.subject})
 		counts[x.Code]++
 		if counts[x.Code] > maxAlertsPerKind {
 			others[x.Code] = append(others[x.Code], nodes[c]...)
+			models[x.Code] = append(models[x.Code], x.Model)
 		} else {
 			a.addCode(x, nodes[c])
 		}
 	}
 	for kind, names := range others {
 		names = sortedSet(names)
-		a.add(&choirv1.Concern{Kind: kind, Text: overview.Nodes(names) + ": " +
-			format.Count(counts[kind]-maxAlertsPerKind, "more alert") + " of this kind"},
-			codeFix(names), names...)
+		more := format.Count(counts[kind]-maxAlertsPerKind, "more alert")
+		a.add(&choirv1.Concern{Kind: kind, Jobs: a.jobsOf(models[kind]),
+			Text: overview.Nodes(names) + ": " + more + " of this kind"}, codeFix(names), names...)
 	}
 }
 

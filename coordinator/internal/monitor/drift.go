@@ -114,6 +114,8 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 		c := &choirv1.Concern{Kind: overview.Drift}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
+		} else {
+			c.Jobs = a.jobsOf(d.models)
 		}
 		text, fix := d.Describe(column, overview.Names(d.models), c.Job, a.learnHint(d, column))
 		c.Text = text + " on " + overview.Nodes(d.nodes) + ": " + how
@@ -124,12 +126,13 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 		a.add(c, advice.Join(steps, "; "), d.nodes...)
 	}
 	if len(columns) > maxAlertsPerKind {
-		var nodes []string
+		var nodes, models []string
 		for _, column := range columns[maxAlertsPerKind:] {
 			nodes = append(nodes, byColumn[column].nodes...)
+			models = append(models, byColumn[column].models...)
 		}
 		nodes = sortedSet(nodes)
-		a.add(&choirv1.Concern{Kind: overview.Drift,
+		a.add(&choirv1.Concern{Kind: overview.Drift, Jobs: a.jobsOf(models),
 			Text: fmt.Sprintf("drift in %s (%s) on %s", format.Count(len(columns)-maxAlertsPerKind,
 				"more column"), overview.Names(columns[maxAlertsPerKind:]), overview.Nodes(nodes))},
 			nodeStatusHint(), nodes...)

@@ -92,10 +92,8 @@ func (a *assessor) checkNeverStarted() {
 			return a.State.Nodes[n.Name].May(spec) && (spec.Goal == 0 || n.LastContactMs == 0)
 		}
 		away := !n.Present && !n.Resting && a.since(n.LastContactMs) > startGrace
-		// A node that has been offline for this long already has an offline alert, and needs no
-		// second alert.
-		silent := a.offlineFor(n) > weekend
-		if n.NeverTrained && away && !silent && slices.ContainsFunc(specs, misses) {
+		// A silent node needs no second alert.
+		if n.NeverTrained && away && !a.isSilent(n) && slices.ContainsFunc(specs, misses) {
 			found.add(n, nodeProblem{kind: overview.Excluded,
 				text: "not running, and has missed every training round since enrolment"},
 				"start the node")

@@ -122,6 +122,16 @@ func (a *assessor) modelViews() map[string]*modelView {
 	return views
 }
 
+// jobsOf returns the sorted jobs of some models. An alert that lists them is shown with each model.
+func (a *assessor) jobsOf(models []string) (jobs []string) {
+	for _, model := range models {
+		if v := a.views[model]; v != nil {
+			jobs = append(jobs, v.Job)
+		}
+	}
+	return sortedSet(jobs)
+}
+
 // metricOf returns a description (key and title) of the primary metric for a release's prediction
 // task. The metric's value is not set.
 func metricOf(r state.Release) *choirv1.Figure {
@@ -168,7 +178,7 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 		if u.State != rollout.Unknown {
 			v.Due++
 		}
-		if u.State == rollout.Current {
+		if u.State == rollout.Current && !rollout.IsAway(n.NodeStatus) {
 			v.Serving++
 		}
 		at := slices.IndexFunc(reported,

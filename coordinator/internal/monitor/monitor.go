@@ -7,8 +7,8 @@
 //
 // Alerts are not stored, so each one disappears as soon as its cause does. A job that cannot make
 // progress, or that excludes a node, raises an alert immediately. A node that is merely switched
-// off raises one only after the length of a long weekend. docs/reference/alerts.md lists the
-// thresholds.
+// off raises one once it has missed a run, or after a long weekend. docs/reference/alerts.md lists
+// the thresholds.
 package monitor
 
 import (
@@ -85,6 +85,7 @@ type assessor struct {
 	findings  []*finding
 	views     map[string]*modelView // by model name
 	protected map[release]bool      // cached results of isProtected
+	runs      []endedRun
 
 	stalledByPins []string // job names
 }
@@ -93,6 +94,7 @@ type assessor struct {
 // (Condition) in facts.Nodes, removing any data that the privacy rules do not allow to be shown.
 func Assess(facts Facts) *Report {
 	a := &assessor{Facts: facts, protected: map[release]bool{}}
+	a.runs = a.endedRuns()
 	out := &choirv1.Overview{Cluster: a.State.Cluster, TimeMs: a.Now.UnixMilli()}
 	for _, n := range a.Nodes {
 		a.redact(n)
@@ -101,6 +103,8 @@ func Assess(facts Facts) *Report {
 			out.Present++
 		} else if n.Resting {
 			out.Resting++
+		} else if len(out.Away) < maxNamedNodes {
+			out.Away = append(out.Away, n.Name)
 		}
 	}
 	out.Models = a.models()
@@ -117,6 +121,7 @@ func Assess(facts Facts) *Report {
 	a.checkRestores()
 	a.checkColumns()
 	a.checkFloor()
+	a.checkOffline()
 	a.checkNodes()
 	a.checkCodes()
 	a.checkNeverStarted()

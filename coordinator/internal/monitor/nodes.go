@@ -68,21 +68,18 @@ func (t nodeProblems) addAlerts(n Node, all ...alerts.Alert) {
 
 func (a *assessor) checkNodes() {
 	found := nodeProblems{}
-	var silent []string
-	var longest time.Duration
 	notRejectedByAll := a.modelsNotRejectedByAll()
 	for _, n := range a.Nodes {
 		a.checkFiles(n, found)
 		// A node that has been offline for longer than a weekend gets an offline alert. Its last
 		// report is outdated, so skip the remaining checks.
-		if d := a.offlineFor(n); d > weekend {
-			silent, longest = append(silent, n.Name), max(longest, d)
+		if a.offlineFor(n) > weekend {
 			continue
 		}
 		// An offline node cannot report new imports, so they are checked as of its last contact.
 		found.addAlerts(n, alerts.Imports(n.Condition.GetTables(), time.UnixMilli(n.LastContactMs))...)
 		a.checkRollout(n, notRejectedByAll, found)
-		if (n.Present || n.Resting) && n.CertificateExpiresMs > 0 &&
+		if !rollout.IsAway(n.NodeStatus) && n.CertificateExpiresMs > 0 &&
 			-a.since(n.CertificateExpiresMs) < certificateNotice {
 			found.add(n, nodeProblem{kind: overview.Certificate,
 				text: "the certificate expires within a day and has not been renewed"},
@@ -95,43 +92,7 @@ func (a *assessor) checkNodes() {
 	maps.DeleteFunc(found, func(t nodeProblem, all affected) bool {
 		return t.worse && 2*len(all.nodes) < len(a.Nodes)
 	})
-	a.addOffline(silent, longest)
 	a.addNodeProblems(found)
-}
-
-// offlineFor returns the time since a node last contacted a coordinator. There are two special
-// cases:
-//
-//   - If the node has announced a pause until its next training hours, the result is 0 until half a
-//     day after the pause ends.
-//   - If the node has never made contact, the time is measured from the expiry of its join token or
-//     from this coordinator's start, whichever is later.
-func (a *assessor) offlineFor(n Node) time.Duration {
-	if n.LastContactMs == 0 {
-		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))
-	}
-	wakes := min(n.Condition.GetRestsUntilMs(), n.LastContactMs+(7*day).Milliseconds())
-	if a.since(wakes) < day/2 {
-		return 0
-	}
-	return a.since(n.LastContactMs)
-}
-
-func (a *assessor) addOffline(nodes []string, longest time.Duration) {
-	if len(nodes) == 0 {
-		return
-	}
-	span, node := "up to "+overview.FormatDuration(longest), ""
-	if len(nodes) == 1 {
-		span, node = overview.FormatDuration(longest), nodes[0]
-	}
-	c := &choirv1.Concern{Kind: overview.Silent, Critical: 2*len(nodes) > len(a.Nodes),
-		Text: overview.Nodes(nodes) + ": offline for " + span}
-	if down := a.unreachable(); len(down) > 0 {
-		c.Text += ", or last in contact with " + overview.Names(down) + " (unreachable)"
-	}
-	a.add(c, advice.New("check the machine and its network connection; if it is permanently gone, ",
-		"run ", advice.Choir("cluster revoke NODE", node)), nodes...)
 }
 
 func (a *assessor) checkFiles(n Node, found nodeProblems) {
@@ -219,10 +180,12 @@ func (a *assessor) addNodeProblems(found nodeProblems) {
 			cmp.Compare(x.text, y.text), cmp.Compare(x.reason, y.reason))
 	})
 	reported, others := map[string]int{}, map[string][]string{}
+	models := map[string][]string{} // of the problems in `others`
 	for _, t := range byCount {
 		reported[t.kind]++
 		if reported[t.kind] > maxAlertsPerKind {
 			others[t.kind] = append(others[t.kind], found[t].nodes...)
+			models[t.kind] = append(models[t.kind], t.model)
 			continue
 		}
 		c := &choirv1.Concern{Kind: t.kind, Critical: t.kind == overview.Fork, Model: t.model,
@@ -237,9 +200,9 @@ func (a *assessor) addNodeProblems(found nodeProblems) {
 	}
 	for kind, nodes := range others {
 		nodes = sortedSet(nodes)
-		a.add(&choirv1.Concern{Kind: kind, Text: overview.Nodes(nodes) + ": " +
-			format.Count(reported[kind]-maxAlertsPerKind, "more alert") + " of this kind"},
-			nodeStatusHint(), nodes...)
+		more := format.Count(reported[kind]-maxAlertsPerKind, "more alert")
+		a.add(&choirv1.Concern{Kind: kind, Jobs: a.jobsOf(models[kind]),
+			Text: overview.Nodes(nodes) + ": " + more + " of this kind"}, nodeStatusHint(), nodes...)
 	}
 }
 

@@ -10,7 +10,9 @@ import (
 type filterForm struct {
 	Fields []filterField
 	Active bool // true if any field is set
-	Follow bool // true if the page refreshes itself
+	// StopLink is set if the page refreshes itself, and leads to the same page without refreshes.
+	// The form is then read-only, because a refresh would discard what is being typed.
+	StopLink string
 }
 
 // filterField is a menu, or a text field if it has no options.
@@ -27,6 +29,10 @@ func (f *filterForm) add(r *http.Request, name, label string, options ...string)
 		options = append(options, value)
 	}
 	f.Fields = append(f.Fields, filterField{name, label, value, options})
-	f.Active, f.Follow = f.Active || value != "", q.Has("follow")
+	f.Active = f.Active || value != ""
+	if q.Has("follow") {
+		q.Del("follow")
+		f.StopLink = "?" + q.Encode()
+	}
 	return value
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/present/names"
 	"choir.example/privacy/audit"
 )
 
@@ -49,7 +50,8 @@ func TestNodesAreFiltered(t *testing.T) {
 	checkFilters(t, watchedSite(t), "/nodes",
 		map[string]string{"state=behind": "n1", "state=resting": "n2"})
 	body := page(t, s, "/nodes?q=%22%3E%3Cb%3E&state=away&follow=1")
-	want(t, body, "No node matches", `value="&#34;&gt;&lt;b&gt;"`, `"away" selected`, `name="follow"`)
+	want(t, body, "No node matches", `value="&#34;&gt;&lt;b&gt;"`, `"away" selected`, `<input disabled `)
+	want(t, body, `<a href="?q=%22%3E%3Cb%3E&amp;state=away">Stop auto-refresh to filter`)
 	for i := range 30 {
 		s.state.Nodes[fmt.Sprint("shop", i)] = state.Node{}
 	}
@@ -78,6 +80,14 @@ func TestRecordsAreFiltered(t *testing.T) {
 	checkFilters(t, s, "/records", map[string]string{"kind=enrolled": "1 0", "q=n1": "2 0",
 		"job=a": "4 2", "job=ab&q=n2": "3", "q=wrong": "3", "kind=other": "", "job=a&before=4": "2",
 		"job=a&before=99": "4 2", "job=a&before=x": "4 2", "from=4": "1 0"})
+}
+
+func TestRecordsAreFoundByPartOfAName(t *testing.T) {
+	s := site(t)
+	s.state.Log = logOf(&audit.Enrolled{Node: names.ID("北京店")},
+		&audit.Enrolled{Node: names.ID("上海店")}, &audit.JobTerms{Job: "a", Purpose: "北京的退货"},
+		&audit.RoundOpened{Job: "a", Cohort: []string{names.ID("北京市朝阳区建国路旗舰店")}})
+	checkFilters(t, s, "/records", map[string]string{"q=北京": "3 2 0", "q=店": "3 1 0", "q=广州": ""})
 }
 
 // longLog returns a site whose log starts with the only record about node n1.

@@ -35,23 +35,27 @@ var templateFuncs = template.FuncMap{
 	"ever":   formatMinuteOrNever,
 	"day":    formatDay,
 
-	"few":      overview.Names,
-	"severity": overview.Severity,
-	"relative": overview.RelativeTime,
-	"drift":    overview.DescribeDrift,
-	"standing": metricfmt.StandingOfModel,
+	"away":      overview.DescribeAway,
+	"direction": metricfmt.Direction,
+	"few":       overview.Names,
+	"severity":  overview.Severity,
+	"relative":  overview.RelativeTime,
+	"drift":     overview.DescribeDrift,
+	"standing":  metricfmt.StandingOfModel,
 
 	"presence":     presence,
 	"availability": availability,
 
 	"unnamed": func(all uint32, named []string) int { return max(int(all)-len(named), 0) },
 
-	"epsilon":  oversight.FormatEpsilon,
-	"release":  rollout.Release,
-	"why":      rollout.ExplainState,
-	"damage":   rollout.Damage,
-	"serves":   rollout.ServedReleases,
-	"problems": rollout.Remarks,
+	"epsilon":      oversight.FormatEpsilon,
+	"release":      rollout.Release,
+	"groupRelease": rollout.GroupRelease,
+	"offline":      rollout.IsAway,
+	"why":          rollout.ExplainState,
+	"damage":       rollout.Damage,
+	"serves":       summarizeReleases,
+	"problems":     rollout.Remarks,
 }
 
 // formatNumber formats a number with thin spaces between thousands.

@@ -42,8 +42,26 @@ type jobBody struct {
 	LeftOutPager       pager
 	Notes              []advice.Text // remarks for the user, such as how training ended
 	Terms              []oversight.Line
-	Approved           string // the officer who approved the job
+	Approval           approval
+	Update             *pendingUpdate
 	Settings           []fact
+}
+
+// pendingUpdate describes a job update that has not taken effect.
+type pendingUpdate struct {
+	Status advice.Text
+	Waits  bool             // whether it needs a person
+	Terms  []oversight.Line // those that it changes
+}
+
+func pendingUpdateOf(s *state.State, j *state.Job) *pendingUpdate {
+	if j.Update == nil {
+		return nil
+	}
+	if why, fix := s.WhyUpdateWaits(j); why != "" {
+		return &pendingUpdate{Status: advice.New("The update waits ", why, "; ", fix), Waits: true}
+	}
+	return &pendingUpdate{Status: advice.New("The update takes effect with the next run")}
 }
 
 // exclusion says why a job does not invite a node.
@@ -72,7 +90,7 @@ func (c *console) job(r *http.Request, s *state.State) (view, error) {
 	b := jobBody{Name: j.Name, State: j.Shown(), Model: spec.Model, Doing: roundProgress(j),
 		Tiles:    slices.Concat(resultTiles(s, j, spec, all), definitionTiles(j, spec)),
 		Commands: jobCommands(s, j, spec), Pager: pageBy(r, "from", runRows, len(all)), Notes: j.Notes(),
-		Settings: append(factsOf(spec), fact{"Coordinators receive", j.Stated().Masks.String()},
+		Settings: append(factsOf(spec, j.Declared().Family), fact{"Coordinators receive", j.Stated().Masks.String()},
 			fact{"Time of day", orNone(j.Routine.At, "none")},
 			fact{"Releases kept", formatLimit(j.Routine.KeepReleases)})}
 	// A single run says more by its learning curve than by one point.
@@ -84,8 +102,13 @@ func (c *console) job(r *http.Request, s *state.State) (view, error) {
 	}
 	slices.Reverse(all)
 	b.Runs = pageSlice(b.Pager, all)
+	b.Approval = approvalOf(s, j, c.now(s))
+	b.Update = pendingUpdateOf(s, j)
 	if terms := oversight.TermsOf(s.TermRecords(j.Name), j.Name); terms != nil {
-		b.Terms, b.Approved = terms.Lines(), j.Approved
+		b.Terms = terms.InForce().Lines()
+		if b.Update != nil {
+			b.Update.Terms = terms.UpdateLines()
+		}
 	}
 	c.addObstacles(r, s, j, &b)
 	return view{"job", "jobs", "Job " + j.Name, b}, nil
@@ -185,11 +208,10 @@ func resultTiles(s *state.State, j *state.Job, spec *choirv1.JobSpec, all []runs
 			tiles = append(tiles, metricTile(all[i]))
 		}
 		if r, ok := rollbackAfter(s, spec.Model, version); ok {
-			metric, baseline, source := releaseStanding(s, r).Headline.Cells()
-			tiles = []theme.Fact{{Name: "Release", Value: fmt.Sprint(r.Version),
+			tiles = append([]theme.Fact{{Name: "Release", Value: fmt.Sprint(r.Version),
 				Note: fmt.Sprint("rollback to release ", r.From),
-				Link: fmt.Sprintf("/releases/%s/%d", spec.Model, r.Version)},
-				{Name: "Metric", Value: metric, Note: source}, {Name: "Baseline", Value: baseline}}
+				Link: fmt.Sprintf("/releases/%s/%d", spec.Model, r.Version)}},
+				cellsOf(releaseStanding(s, r).Headline).tiles()...)
 		}
 	}
 	if day, minute, rests := strings.Cut(nextRunOf(j), " "); rests {

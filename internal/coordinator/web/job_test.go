@@ -1,10 +1,15 @@
 package web
 
 import (
+	"strings"
 	"testing"
 
+	"choir.example/fedavg"
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/jobspec"
+	"choir.example/model"
+	"choir.example/privacy/audit"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -55,4 +60,45 @@ func TestJobPagesShowARollback(t *testing.T) {
 
 	s.state.Jobs["purchase"].Release = 1 // the rollback replaced another job's release
 	never(t, page(t, s, "/jobs/purchase"), "/releases/shop/3")
+}
+
+func TestAnUnapprovedUpdateStandsApartFromTheApproval(t *testing.T) {
+	s := site(t)
+	s.state.Policy.Required = true
+	s.state.Log = logOf(&audit.JobSubmitted{Job: "purchase"},
+		&audit.JobTerms{Job: "purchase", Purpose: "returns"},
+		&audit.JobUpdated{Terms: audit.JobTerms{Job: "purchase", Purpose: "advertising"}})
+	j := s.state.Jobs["purchase"]
+	j.Approved = "olga"
+	j.Update = &state.Update{Spec: j.Spec, Beyond: true}
+	update, terms, _ := strings.Cut(page(t, s, "/jobs/purchase"), "<summary>Job terms")
+	want(t, update, "The update waits for an officer", "advertising", "choir job approve purchase")
+	want(t, terms, "returns", "olga", "update not approved")
+	never(t, terms, "advertising")
+	want(t, page(t, s, "/officer"), "update not approved")
+}
+
+func TestTreesHaveNoEpochs(t *testing.T) {
+	s := site(t)
+	j := s.state.Jobs["purchase"]
+	want(t, page(t, s, "/jobs/purchase"), "mlp 32 16", "2 epochs, batch size 32")
+	spec := j.MustSpec()
+	spec.Algorithm, _ = jobspec.Encode(&fedavg.Settings{Architecture: model.Architecture{
+		Layers: []model.LayerSpec{{Kind: "trees", Trees: 400, Depth: 6, Rate: .12}}}})
+	j.Spec, _ = proto.Marshal(spec)
+	body := page(t, s, "/jobs/purchase")
+	want(t, body, "at most 400 trees of depth 6, learning rate 0.12")
+	never(t, body, "epoch", "batch size", "Clip norm")
+}
+
+func TestAReleaseDoesNotLinkToADeletedJob(t *testing.T) {
+	s := site(t)
+	for _, target := range []string{"/releases", "/releases/shop/1"} {
+		want(t, page(t, s, target), `href="/jobs/purchase"`)
+	}
+	delete(s.state.Jobs, "purchase")
+	for _, target := range []string{"/releases", "/releases/shop/1", "/officer"} {
+		want(t, page(t, s, target), "purchase", "deleted")
+		never(t, page(t, s, target), `href="/jobs/purchase"`)
+	}
 }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -13,8 +15,8 @@ import (
 type fact struct{ Name, Value string }
 
 // factsOf returns the job settings that the job page shows.
-func factsOf(spec *choirv1.JobSpec) []fact {
-	fs := append([]fact{{"Model", spec.Model}}, trainingOf(spec)...)
+func factsOf(spec *choirv1.JobSpec, family capability.Part) []fact {
+	fs := append([]fact{{"Model", spec.Model}}, trainingOf(spec, family)...)
 	fs = append(fs, []fact{
 		{"Goal", formatGoal(spec.Goal)},
 		{"Minimum cohort", plural(spec.MinimumCohort, "node", "nodes")},
@@ -36,7 +38,7 @@ func factsOf(spec *choirv1.JobSpec) []fact {
 }
 
 // trainingOf returns a job's training settings.
-func trainingOf(spec *choirv1.JobSpec) []fact {
+func trainingOf(spec *choirv1.JobSpec, family capability.Part) []fact {
 	if jobspec.IsQuery(spec) {
 		return []fact{{"Training", "none: the job is a query"}}
 	}
@@ -44,14 +46,15 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 	if err != nil {
 		return []fact{{"Training", err.Error()}}
 	}
-	architecture := fmt.Sprintf("%d layers", len(s.Architecture.Layers))
-	if s.Architecture.Name != "" {
-		architecture = strings.TrimSpace(s.Architecture.Name + " " +
-			strings.Trim(fmt.Sprint(s.Architecture.Hidden), "[]"))
-	}
-	local, compression := s.Local, s.Compression
+	compression := s.Compression
+	local := s.Local
 	if len(spec.Algorithm) > 0 {
-		local, compression = local.WithDefaults(), compression.WithDefaults()
+		local = local.WithDefaults()
+		compression = compression.WithDefaults()
+	}
+	fs := []fact{{"Architecture", describeArchitecture(s.Architecture, family)}}
+	if !family.Has(capability.Gradients) { // nodes send counts, to which no other setting applies
+		return fs
 	}
 	grid := fact{"Update value range", fmt.Sprintf("±%g", compression.Range)}
 	if compression.Codec != "" {
@@ -65,14 +68,27 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 	if local.RoundDecay > 0 {
 		training += fmt.Sprintf(", multiplied by %g after each round", local.RoundDecay)
 	}
-	return []fact{
-		{"Architecture", architecture},
+	return append(fs, []fact{
 		{"Local training", training},
 		{"Strategy", cmp.Or(s.Strategy.Name, "fedavg")},
 		{"Aggregation rule", cmp.Or(s.Robust.Rule, "mean")},
 		grid,
 		{"Clip norm", orZero(s.Privacy.Clip, "none")},
+	}...)
+}
+
+func describeArchitecture(a model.Architecture, family capability.Part) string {
+	switch {
+	case len(a.Layers) == 1 && a.Layers[0].Kind == model.TreesName:
+		l := a.Layers[0]
+		return fmt.Sprintf("at most %s of depth %d, learning rate %g",
+			plural(l.Trees, "tree", "trees"), l.Depth, l.Rate)
+	case !family.Has(capability.Gradients):
+		return strings.TrimPrefix(family.Name, "architecture ")
+	case a.Name != "":
+		return strings.TrimSpace(a.Name + " " + strings.Trim(fmt.Sprint(a.Hidden), "[]"))
 	}
+	return plural(len(a.Layers), "layer", "layers")
 }
 
 func orNone(s, none string) string {

@@ -17,7 +17,7 @@ import (
 // modelRow holds the key facts of a model. Unknown values are empty.
 type modelRow struct {
 	*choirv1.ModelOverview
-	Metric, Baseline, Source   string
+	headlineCells
 	ServedBy, LastRun, NextRun string
 	Alerts                     []overview.Alert
 	Trend                      template.HTML
@@ -26,7 +26,7 @@ type modelRow struct {
 func newModelRow(o overview.Summary, m *choirv1.ModelOverview) modelRow {
 	row := modelRow{ModelOverview: m, ServedBy: "none", NextRun: overview.NextRun(m, o.TimeMs),
 		LastRun: overview.RelativeTime(m.LastRunMs, o.TimeMs)}
-	row.Metric, row.Baseline, row.Source = metricfmt.StandingOfModel(m).Headline.Cells()
+	row.headlineCells = cellsOf(metricfmt.StandingOfModel(m).Headline)
 	if m.Due > 0 {
 		row.ServedBy = formatNumber(m.Serving) + " of " + formatNumber(m.Due)
 	} else if o.Devices > 0 && m.Release > 0 {
@@ -66,9 +66,9 @@ func (c *console) model(r *http.Request, s *state.State) (view, error) {
 	}
 	b := modelBody{modelRow: newModelRow(o, m),
 		Chart: liveChart(metricOf(m).GetTitle(), fleetLine("live", m), m, o.TimeMs)}
-	b.Facts = []theme.Fact{release, {Name: "Metric", Value: b.Metric, Note: b.Source},
-		{Name: "Baseline", Value: b.Baseline}, {Name: "Nodes serving", Value: b.ServedBy},
-		{Name: "Last run", Value: b.LastRun}, {Name: "Next run", Value: b.NextRun}}
+	b.Facts = slices.Concat([]theme.Fact{release}, b.tiles(), []theme.Fact{
+		{Name: "Nodes serving", Value: b.ServedBy},
+		{Name: "Last run", Value: b.LastRun}, {Name: "Next run", Value: b.NextRun}})
 	b.Pager = pageBy(r, "concerns", sectionRows, len(b.Alerts))
 	b.Alerts = pageSlice(b.Pager, b.Alerts)
 	return view{"model", "overview", "Model " + name, b}, nil

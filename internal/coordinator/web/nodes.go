@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/names"
@@ -87,6 +88,32 @@ func presence(n *choirv1.NodeStatus, successor string) string {
 		return "resting"
 	}
 	return "away"
+}
+
+// maxReleasesText is the number of characters that a row of the list has for a node's releases.
+const maxReleasesText = 44
+
+// summarizeReleases lists a node's releases. If they do not fit into a row, it counts them, because
+// a shortened list would hide the versions.
+func summarizeReleases(n *choirv1.NodeStatus) string {
+	text := strings.Join(rollout.ServedReleases(n), ", ")
+	if utf8.RuneCountInString(names.Show(text)) <= maxReleasesText {
+		return text
+	}
+	served := 0
+	for _, u := range n.Uptake {
+		if u.State != rollout.Unused && u.Version > 0 {
+			served++
+		}
+	}
+	text = plural(served, "model", "models")
+	if len(n.Uptake) == 1 {
+		text = "release " + rollout.Release(n.Uptake[0])
+	}
+	if rollout.IsAway(n) {
+		text += " " + rollout.WhenLastSeen
+	}
+	return text
 }
 
 // matchesNode reports whether text is part of a node's name or of a label, in either case. A text

@@ -57,9 +57,10 @@ type awaitingRow struct {
 }
 
 type protectionRow struct {
-	*state.Job
-	Terms      *oversight.Terms
-	Unapproved bool // true if the job waits for an approval
+	Name, State string
+	Terms       *oversight.Terms
+	Approval    *approval      // nil if the job has been deleted
+	Served      *state.Release // nil if no release of the job is in service
 }
 
 type orderRow struct {
@@ -140,22 +141,52 @@ func awaiting(
 	return rows, p
 }
 
-// protections returns one page of the jobs that may still run, followed by the approved jobs that
-// have ended.
+// protections returns one page of all jobs: those that may still run, then those whose release is
+// served, then the others. A deleted job is listed while its release is served.
 func protections(
 	r *http.Request, s *state.State, terms oversight.Jobs, now time.Time,
 ) ([]protectionRow, pager) {
-	var all, ended []protectionRow
-	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
-		if j := s.Jobs[name]; !j.Ended() {
-			all = append(all, protectionRow{j, terms[name], s.WhyUnapproved(j, now) != ""})
-		} else if j.Approved != "" {
-			ended = append(ended, protectionRow{j, terms[name], false})
+	served := servedByJob(s)
+	listed := slices.AppendSeq(slices.Collect(maps.Keys(s.Jobs)), maps.Keys(served))
+	slices.Sort(listed)
+	var active, serving, others []protectionRow
+	for _, name := range slices.Compact(listed) {
+		row := protectionRow{Name: name, State: "deleted", Terms: terms[name], Served: served[name]}
+		j, exists := s.Jobs[name]
+		if exists {
+			row.State = j.Shown()
+			row.Approval = new(approvalOf(s, j, now))
+		}
+		switch {
+		case exists && !j.Ended():
+			active = append(active, row)
+		case row.Served != nil:
+			serving = append(serving, row)
+		default:
+			others = append(others, row)
 		}
 	}
-	all = append(all, ended...)
+	all := slices.Concat(active, serving, others)
 	p := pageBy(r, "approved", sectionRows, len(all))
 	return pageSlice(p, all), p
+}
+
+// servedByJob maps jobs to their newest release that nodes should serve.
+func servedByJob(s *state.State) map[string]*state.Release {
+	served := map[string]*state.Release{}
+	add := func(r state.Release, ok bool) {
+		if ok && r.Recalled == 0 {
+			served[r.Job] = &r
+		}
+	}
+	for model := range s.Releases {
+		newest, ok := s.Newest(model)
+		if newest.IsCanary() && newest.Canary.After > 0 {
+			add(s.Release(model, newest.Canary.After))
+		}
+		add(newest, ok)
+	}
+	return served
 }
 
 // openOrders returns one page of the erasure and recall orders that some nodes have not carried

@@ -62,11 +62,11 @@ func TestOfficerSeesWhatAwaitsApproval(t *testing.T) {
 	j := s.state.Jobs["purchase"]
 	j.Approved, j.Limits = "olga", audit.Limits{Set: true, Until: int64(dp.DayOf(newYear))}
 	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "approval</dt><dd>0<",
-		`"Approval"><span>olga<`, "until 2026-01-01")
+		`"Approval"><span>olga <`, "until 2026-01-01")
 	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), "was approved only until",
 		">awaited<")
 	j.State = state.JobFinished
-	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), `"Approval"><span>olga<`)
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), `"Approval"><span>olga <`)
 }
 
 func TestOfficerSeesProtectionAndRegroupings(t *testing.T) {
@@ -167,4 +167,18 @@ func TestOfficersPageIsBounded(t *testing.T) {
 	want(t, body, "and 997 more", "Order 200<", "?jobs=5", "?orders=5", "?nodes=10", "?approved=10")
 	want(t, page(t, s, "/officer?jobs=195&orders=195&nodes=90"), "job199", "Order 1<", "/a0099")
 	want(t, page(t, s, "/officer/a0000"), "?from=100")
+}
+
+func TestOfficerSeesEndedJobs(t *testing.T) {
+	s := site(t)
+	s.state.Jobs["private"] = &state.Job{Name: "private", State: state.JobFinished}
+	s.state.Log = logOf(&audit.JobSubmitted{Job: "private"},
+		&audit.JobTerms{Job: "private", Privacy: `{"protect":"example","epsilon":3,"delta":1e-5}`})
+	j := s.state.Jobs["purchase"]
+	j.State = state.JobStopped
+	j.Halted = "halted by olga"
+	want(t, page(t, s, "/officer"), j.Halted, "release 1</a> is in service", "epsilon 3",
+		"not required")
+	s.state.Releases["shop"][0].Recalled = 1
+	never(t, page(t, s, "/officer"), "in service")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -152,4 +153,47 @@ func TestAMaskedRunIsNotCalledLive(t *testing.T) {
 	body := page(t, s, "/") + page(t, s, "/models/shop")
 	want(t, body, "AUC 0.550 on validation rows in the last run")
 	never(t, body, "Live", " live", ">live")
+}
+
+func TestOverviewNamesAbsentNodes(t *testing.T) {
+	s := watchedSite(t)
+	s.overview.Concerns = nil
+	want(t, page(t, s, "/"), `class="good"`)
+	s.overview.Present = 0
+	s.overview.Away = []string{"n1"}
+	body := page(t, s, "/")
+	want(t, body, "not counted as serving: n1.")
+	never(t, body, `class="good"`)
+}
+
+// absent is a source whose only node is offline.
+type absent struct{ fixed }
+
+func (absent) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
+	return []*choirv1.NodeStatus{{Name: "n1", Report: &choirv1.NodeReport{},
+		Uptake: []*choirv1.Uptake{{Model: "shop", Version: 1, Due: 1, State: "current"}}}}
+}
+
+func TestAnAbsentNodeIsNotSaidToServe(t *testing.T) {
+	for _, target := range []string{"/nodes", "/nodes/n1", "/releases/shop/1"} {
+		want(t, page(t, absent{site(t)}, target), "when last seen")
+	}
+}
+
+func TestPagesSayThatALowerErrorIsBetter(t *testing.T) {
+	s := watchedSite(t)
+	targets := []string{"/", "/models/shop", "/nodes/n1", "/releases", "/releases/shop/1"}
+	for _, target := range targets {
+		never(t, page(t, s, target), "lower is better")
+	}
+	m := s.overview.Models[0]
+	m.Live = &choirv1.Figure{Key: "rmse", Title: "RMSE", Millionths: 2_000_000}
+	s.told["n1"].Models[0].Metric = "rmse"
+	r := &s.state.Releases["shop"][0]
+	r.Label = schemas.Numeric
+	r.Variants[0].Evaluation = state.Evaluation{Examples: 8,
+		Values: slices.Repeat([]int64{2_000_000}, len(r.Task().Figures()))}
+	for _, target := range targets {
+		want(t, page(t, s, target), "lower is better")
+	}
 }

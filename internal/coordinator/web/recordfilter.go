@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/names"
 	"choir.example/privacy/audit"
 )
 
@@ -22,6 +23,9 @@ type recordFilter struct {
 	// isNode is true if the text is a node's name. It must then match a whole field, so that shop-1
 	// does not find shop-10.
 	isNode bool
+	// shown caches how identifiers are displayed. It is set only if the text is not ASCII, because
+	// such a text may be part of a name that the log holds in encoded form.
+	shown map[string]string
 }
 
 // search returns the indexes of one page of matching records, newest first. `kinds` holds the kinds
@@ -48,7 +52,8 @@ func (f recordFilter) search(log audit.Log, kinds []byte) (found []uint64, rest 
 
 // matches reports whether an encoded record has the filter's job and text.
 func (f recordFilter) matches(raw []byte) bool {
-	if !bytes.Contains(raw, []byte(f.job)) || !bytes.Contains(raw, []byte(f.text)) {
+	mayHaveText := f.shown != nil && names.MayBeIn(raw) || bytes.Contains(raw, []byte(f.text))
+	if !mayHaveText || !bytes.Contains(raw, []byte(f.job)) {
 		return false
 	}
 	rec, err := audit.Decode(raw)
@@ -58,9 +63,22 @@ func (f recordFilter) matches(raw []byte) bool {
 	hasJob, hasText := f.job == "", f.text == ""
 	visitStrings("", reflect.Indirect(reflect.ValueOf(rec)), func(field, text string) {
 		hasJob = hasJob || field == "Job" && text == f.job
-		hasText = hasText || text == f.text || !f.isNode && strings.Contains(text, f.text)
+		hasText = hasText || text == f.text || !f.isNode && f.isPartOf(text)
 	})
 	return hasJob && hasText
+}
+
+// isPartOf reports whether a field contains the filter's text, as it is stored or as it is shown.
+func (f recordFilter) isPartOf(field string) bool {
+	if found := strings.Contains(field, f.text); found || f.shown == nil {
+		return found
+	}
+	shown, ok := f.shown[field]
+	if !ok {
+		shown = names.Show(field)
+		f.shown[field] = shown
+	}
+	return strings.Contains(shown, strings.ToLower(f.text))
 }
 
 // visitStrings calls visit for each string in v, with the name of the field that holds it.

@@ -74,6 +74,8 @@ func (c *console) selectRecords(r *http.Request, s *state.State, b *recordsBody)
 	}
 	if _, ok := s.Nodes[names.Resolve(f.text)]; ok {
 		f.text, f.isNode = names.Resolve(f.text), true
+	} else if names.Resolve(f.text) != f.text {
+		f.shown = map[string]string{}
 	}
 	index, err := c.indexer.indexOf(s.Log)
 	if err != nil {

@@ -27,8 +27,9 @@ type releasesBody struct {
 
 type releaseRow struct {
 	state.Release
-	Metric, Baseline, Source string
-	CreatedMs                int64 // 0 if unknown
+	headlineCells
+	CreatedMs int64 // 0 if unknown
+	HasJob    bool  // false if the job has been deleted
 }
 
 // datedSource is an optional interface of a Source. It also knows the times of rollbacks and of
@@ -51,13 +52,13 @@ func (c *console) releases(r *http.Request, s *state.State) (view, error) {
 	slices.Reverse(all)
 	b.Pager = pageBy(r, "from", listRows, len(all))
 	for _, rel := range pageSlice(b.Pager, all) {
-		row := releaseRow{Release: rel}
+		row := releaseRow{Release: rel, HasJob: s.Jobs[rel.Job] != nil}
 		if source, ok := c.source.(datedSource); ok {
 			row.CreatedMs = source.ReleaseTime(s, rel)
 		} else if rel.From == 0 {
 			row.CreatedMs = rel.Time
 		}
-		row.Metric, row.Baseline, row.Source = releaseStanding(s, rel).Headline.Cells()
+		row.headlineCells = cellsOf(releaseStanding(s, rel).Headline)
 		b.Releases = append(b.Releases, row)
 	}
 	return view{"releases", "releases", "Releases", b}, nil
@@ -93,7 +94,8 @@ func availability(rel state.Release) string {
 // releaseBody is the data for a release's page.
 type releaseBody struct {
 	state.Release
-	Facts []theme.Fact
+	Facts  []theme.Fact
+	HasJob bool // false if the job has been deleted
 	// Columns provides the headings of the metric columns in the table of variants. Its values are
 	// not used.
 	Columns []metricValue
@@ -164,11 +166,10 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 			}
 		}
 	}
-	metric, baseline, measured := body.Standing.Headline.Cells()
-	body.Facts = []theme.Fact{{Name: "Metric", Value: metric, Note: measured},
-		{Name: "Baseline", Value: baseline},
-		{Name: "Job", Value: rel.Job, Note: "round " + formatNumber(rel.Round), Link: "/jobs/" + rel.Job},
-		{Name: "Log index", Value: formatNumber(rel.Index)}}
+	body.Facts = append(cellsOf(body.Standing.Headline).tiles(),
+		theme.Fact{Name: "Round", Value: formatNumber(rel.Round)},
+		theme.Fact{Name: "Log index", Value: formatNumber(rel.Index)})
+	body.HasJob = s.Jobs[rel.Job] != nil
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, metricColumns(rel.Task(), v.Evaluation)})
 	}

@@ -116,6 +116,7 @@ func metricTile(r runs.Run) theme.Fact {
 	if split < 0 {
 		return theme.Fact{Name: "Validation"}
 	}
+	note := cmp.Or(c.Caveat, "baseline "+cmp.Or(c.Baseline, "unknown"))
 	return theme.Fact{Name: "Validation " + c.Metric[:split], Value: c.Metric[split+1:],
-		Note: cmp.Or(c.Caveat, "baseline "+cmp.Or(c.Baseline, "unknown"))}
+		Note: joinNotes(note, r.Result.Direction())}
 }

@@ -1,9 +1,9 @@
 // Package importlog records when a table received rows and when it rejected a file, so that late or
-// failed imports can be detected. A Record holds only times and a Kind from a fixed list. It
-// contains no names or values, so a node may report it.
+// failed imports can be detected. A node may report a Record's hours and its Kind, which is from a
+// fixed list. A rejected file's name and exact time are for the node's owner only.
 //
 //	r.TakeFile(now, mark)
-//	r.Refusal = r.Refuse(now, importlog.KindOf(err))
+//	r.Refusal = r.Refuse(now, importlog.KindOf(err), name)
 //	overdue := now.Sub(r.Arrived.Time()) > r.UsualGap()
 //
 // The package neither reads the clock nor stores anything.
@@ -11,7 +11,9 @@ package importlog
 
 import (
 	"math/bits"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"choir.example/internal/encoding/canon"
@@ -47,15 +49,22 @@ type Record struct {
 type Refusal struct {
 	At   Hour
 	Kind Kind
+	File string // the file's name, which may be shortened; empty if unknown
 
-	files uint64 // number of files that had been imported before the rejection
+	files    uint64        // number of files that had been imported before the rejection
+	pastHour time.Duration // from the start of At to the rejection
 }
+
+// Time returns when the file was rejected. Versions before 7 stored only the hour.
+func (r Refusal) Time() time.Time { return r.At.Time().Add(r.pastHour) }
 
 const (
 	// rememberedDays is the length of the arrival history: eight weeks.
 	rememberedDays = 56
 	// minDays is the number of days with arrivals that UsualGap needs.
 	minDays = 4
+	// maxFileBytes limits a file's name, so that a table can hold the record in memory.
+	maxFileBytes = 60
 )
 
 // Arrive records that rows arrived. If the clock has moved backwards, it discards the recorded days
@@ -81,8 +90,27 @@ func (r *Record) TakeFile(at time.Time, mark uint16) {
 // Refuse returns a Refusal for a file that has just been rejected. The Refusal stores the current
 // number of imported files, so that StillRefused can detect a later successful import. Refuse does
 // not modify the record.
-func (r Record) Refuse(at time.Time, kind Kind) Refusal {
-	return Refusal{hourOf(at), kind, r.files}
+//
+// A repeated file does not make up for a rejected one, so it leaves that file's Refusal in place.
+func (r Record) Refuse(at time.Time, kind Kind, file string) Refusal {
+	if kind == ImportedBefore && r.StillRefused() && r.Refusal.Kind != ImportedBefore {
+		return r.Refusal
+	}
+	hour := hourOf(at)
+	return Refusal{At: hour, Kind: kind, File: shortName(file), files: r.files,
+		pastHour: at.Sub(hour.Time())}
+}
+
+// shortName returns a file's name without its directory. A long name loses its middle, because
+// exports usually differ at their ends.
+func shortName(path string) string {
+	_, name := filepath.Split(path)
+	if len(name) > maxFileBytes {
+		const gap = "…"
+		const half = (maxFileBytes - len(gap)) / 2
+		name = name[:half] + gap + name[len(name)-half:]
+	}
+	return strings.ToValidUTF8(name, "")
 }
 
 // StillRefused reports whether a file was rejected and no file has been imported since.
@@ -105,7 +133,7 @@ func (r Record) TypicalGap() time.Duration {
 	return time.Duration(gaps[len(gaps)-2]) * 24 * time.Hour
 }
 
-// Encode serialises the record in at most 80 bytes.
+// Encode serialises the record in at most 128 bytes.
 func (r Record) Encode() []byte {
 	var w canon.Writer
 	w.Int(int64(r.Imported))
@@ -116,6 +144,8 @@ func (r Record) Encode() []byte {
 	w.Int(int64(r.Refusal.At))
 	w.String(string(r.Refusal.Kind))
 	w.Uint(r.Refusal.files)
+	w.Int(int64(r.Refusal.pastHour))
+	w.String(r.Refusal.File)
 	return w.Buf
 }
 
@@ -124,6 +154,10 @@ func Decode(b []byte) (Record, error) {
 	in := canon.NewReader(b)
 	r := Record{Imported: Hour(in.Int()), Arrived: Hour(in.Int()), Mark: uint16(in.Uint()),
 		files: in.Uint(), days: in.Uint(),
-		Refusal: Refusal{Hour(in.Int()), Kind(in.String()), in.Uint()}}
+		Refusal: Refusal{At: Hour(in.Int()), Kind: Kind(in.String()), files: in.Uint()}}
+	if in.More() { // since version 7
+		r.Refusal.pastHour = time.Duration(in.Int())
+		r.Refusal.File = in.String()
+	}
 	return r, in.Err()
 }

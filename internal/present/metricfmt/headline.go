@@ -198,6 +198,14 @@ func (h *Headline) Cells() (metric, baseline, source string) {
 	return h.title + " " + format.Metric(*h.Value), baseline, source
 }
 
+// Direction is like the function [Direction]. It returns "" if h is nil or has no value.
+func (h *Headline) Direction() string {
+	if h == nil || h.Value == nil {
+		return ""
+	}
+	return Direction(h.Metric)
+}
+
 // String describes the result in one line, or says why there is none.
 func (h *Headline) String() string {
 	metric, baseline, _ := h.Cells()

@@ -220,13 +220,25 @@ func (s Standing) withWarning(lines ...string) []string {
 
 // titleOf returns the display name of the metric with the given key.
 func titleOf(key string) string {
+	return figureOf(key).Title
+}
+
+// Direction returns "lower is better" for the key of such a metric, and otherwise "".
+func Direction(key string) string {
+	if figureOf(key).Lower || key == "loss" { // the latter is an external trainer's
+		return "lower is better"
+	}
+	return ""
+}
+
+func figureOf(key string) task.Figure {
 	kinds := []schemas.Kind{schemas.Boolean, schemas.Category, schemas.Numeric, schemas.ID}
 	for _, kind := range kinds {
 		for _, f := range task.ByKind(kind).Figures() {
 			if f.Key == key {
-				return f.Title
+				return f
 			}
 		}
 	}
-	return strings.ReplaceAll(key, "_", " ")
+	return task.Figure{Key: key, Title: strings.ReplaceAll(key, "_", " ")}
 }

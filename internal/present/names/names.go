@@ -8,6 +8,7 @@
 package names
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"regexp"
@@ -132,6 +133,11 @@ func Show(text string) string {
 		return text
 	}
 	return word.ReplaceAllStringFunc(text, Display)
+}
+
+// MayBeIn reports whether data may contain an identifier that encodes a name.
+func MayBeIn(data []byte) bool {
+	return bytes.Contains(data, []byte("-u")) || bytes.Contains(data, []byte("xn--"))
 }
 
 // ShowHTML applies Show to the text of a page. It does not change tags or pre elements.

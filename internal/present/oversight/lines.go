@@ -25,17 +25,20 @@ const exactQueryText = "none: results are exact, and differences between several
 
 // Lines formats a job's terms for display, followed by the changes that a pending job update will
 // make.
-func (t *Terms) Lines() []Line {
-	lines := t.currentLines()
+func (t *Terms) Lines() []Line { return append(t.currentLines(), t.UpdateLines()...) }
+
+// UpdateLines formats the changes that a pending job update will make.
+func (t *Terms) UpdateLines() (lines []Line) {
 	if t.Update == nil {
-		return lines
+		return nil
 	}
+	current := t.currentLines()
 	next := *t
 	next.setFromRecord(t.Update.record)
 	for _, l := range next.currentLines() {
 		// List the lines that the pending job update changes. Skip the "Rounds" line, because the
 		// "Recurrence" line already shows the rounds per run.
-		if l.Name != "Rounds" && !slices.Contains(lines, l) {
+		if l.Name != "Rounds" && !slices.Contains(current, l) {
 			lines = append(lines, Line{"Update", l.Name + " from the next run: " + l.Text})
 		}
 	}
@@ -96,9 +99,12 @@ func (t *Terms) currentLines() []Line {
 }
 
 // String formats the terms for a terminal, one per line.
-func (t *Terms) String() string {
+func (t *Terms) String() string { return FormatLines(t.Lines()) }
+
+// FormatLines formats lines for a terminal.
+func FormatLines(lines []Line) string {
 	var b strings.Builder
-	for _, l := range t.Lines() {
+	for _, l := range lines {
 		fmt.Fprintf(&b, "  %-12s %s\n", l.Name+":", l.Text)
 	}
 	return b.String()

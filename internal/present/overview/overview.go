@@ -31,7 +31,7 @@ const (
 	Overdue     = "overdue"     // a job makes no progress
 	Damage      = "damage"      // a node's files are damaged
 	Restore     = "restore"     // restored rows may predate erasures or schema changes
-	Silent      = "silent"      // nodes have not connected for days
+	Silent      = "silent"      // nodes have missed a run, or have been offline for days
 	Import      = "import"      // nodes have stopped importing, or rejected their last import
 	Disk        = "disk"        // nodes are low on disk space
 	Blocked     = "blocked"     // nodes cannot install a release, or reject it
@@ -81,7 +81,7 @@ func DescribeFleet(o *choirv1.Overview) string {
 	if o.Resting > 0 {
 		text += fmt.Sprintf(", %d resting", o.Resting)
 	}
-	if away := o.Nodes - o.Present - o.Resting; away > 0 {
+	if away := CountAway(o); away > 0 {
 		text += fmt.Sprintf(", %d away", away)
 	}
 	if o.Devices > 0 {
@@ -90,6 +90,12 @@ func DescribeFleet(o *choirv1.Overview) string {
 	return text
 }
 
+// CountAway returns the number of nodes that are neither present nor resting.
+func CountAway(o *choirv1.Overview) uint32 { return o.Nodes - o.Present - o.Resting }
+
+// DescribeAway names the nodes that are away, as in "a, b, c and 4 more". It may return "".
+func DescribeAway(o *choirv1.Overview) string { return firstNames(o.Away, int(CountAway(o))) }
+
 // DescribeDevices counts the devices, such as "900 devices: 12 online".
 func DescribeDevices(enrolled, online uint32) string {
 	return fmt.Sprintf("%s: %d online", format.Count(enrolled, "device"), online)
@@ -97,12 +103,15 @@ func DescribeDevices(enrolled, online uint32) string {
 
 // Names joins names with commas. For a long list it shows the first three and the number of
 // remaining names.
-func Names(names []string) string {
+func Names(names []string) string { return firstNames(names, len(names)) }
+
+// firstNames is Names for a list of which only the start is known.
+func firstNames(names []string, total int) string {
 	const maxShown = 3
 	if len(names) <= maxShown+1 {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), len(names)-maxShown)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), total-maxShown)
 }
 
 // Nodes formats a list of nodes for use in a sentence: "node a", or "7 nodes (a, b, c and 4 more)".

@@ -31,6 +31,20 @@ const (
 	maxReasons = 20
 )
 
+// IsAway reports whether a node is offline. What it serves is then unknown.
+func IsAway(n *choirv1.NodeStatus) bool { return !n.Present && !n.Resting }
+
+// WhenLastSeen follows the releases that an offline node has last reported.
+const WhenLastSeen = "when last seen"
+
+// GroupRelease is [Release] for a group, whose nodes may be offline.
+func GroupRelease(g *choirv1.UptakeGroup) string {
+	if g.Away == g.Nodes && !g.Uptake.Unreported {
+		return Release(g.Uptake) + " " + WhenLastSeen
+	}
+	return Release(g.Uptake)
+}
+
 // Release formats the version of the release that a node has, or returns "none" or "unknown".
 func Release(u *choirv1.Uptake) string {
 	switch {
@@ -82,6 +96,9 @@ func ServedReleases(n *choirv1.NodeStatus) (out []string) {
 			return []string{"no prediction server"}
 		}
 	}
+	if len(out) > 0 && IsAway(n) {
+		out[len(out)-1] += " " + WhenLastSeen
+	}
 	return out
 }
 
@@ -125,8 +142,8 @@ func Damage(n *choirv1.NodeStatus) advice.Text {
 	return nil
 }
 
-// Groups groups the nodes that have the same release of a model and the same rollout state. The
-// newest release comes first.
+// Groups groups the nodes that have the same release of a model and the same rollout state.
+// Offline nodes form groups of their own. The newest release comes first.
 func Groups(nodes []*choirv1.NodeStatus, model string) []*choirv1.UptakeGroup {
 	t := tally{groups: map[groupKey]*choirv1.UptakeGroup{}, reasons: map[string]bool{"": true}}
 	for _, n := range nodes {
@@ -146,6 +163,7 @@ func Groups(nodes []*choirv1.NodeStatus, model string) []*choirv1.UptakeGroup {
 type groupKey struct {
 	version, due         uint64
 	verified, unreported bool
+	away                 bool
 	state, reason        string
 }
 
@@ -156,7 +174,7 @@ type tally struct {
 }
 
 func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
-	k := groupKey{u.Version, u.Due, u.VerifiedOnly, u.Unreported, u.State, u.Reason}
+	k := groupKey{u.Version, u.Due, u.VerifiedOnly, u.Unreported, IsAway(n), u.State, u.Reason}
 	if !t.reasons[k.reason] && len(t.reasons) > maxReasons {
 		k.reason = "other reasons; see the list of nodes"
 	}
@@ -174,7 +192,7 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 		t.groups[k], t.all = g, append(t.all, g)
 	}
 	g.Nodes++
-	if !n.Present && !n.Resting {
+	if k.away {
 		g.Away++
 	}
 	if len(g.Names) < maxNames {

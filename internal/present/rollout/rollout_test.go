@@ -20,13 +20,14 @@ func TestGroups(t *testing.T) {
 			Uptake: []*choirv1.Uptake{u, {Model: "other"}}})
 	}
 	groups := Groups(nodes, "m")
-	if len(groups) != 3+maxReasons {
+	if len(groups) != 4+maxReasons {
 		t.Fatalf("%d groups", len(groups))
 	}
-	for i, want := range []string{"2, 0 away: 2, 3, 4, 5, 6 and 3 more", "2 (verified), 1 away: 0, 1",
+	for i, want := range []string{"2, 0 away: 2, 3, 4, 5, 6 and 3 more",
+		"2 (verified) when last seen, 1 away: 0", "2 (verified), 0 away: 1",
 		"1, 0 away: 30, 31, 32, 33, 34 and 65 more"} {
 		g := groups[i]
-		if got := fmt.Sprintf("%s, %d away: %s", Release(g.Uptake), g.Away, Names(g)); got != want {
+		if got := fmt.Sprintf("%s, %d away: %s", GroupRelease(g), g.Away, Names(g)); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -8583,7 +8583,7 @@ type UptakeGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Uptake        *Uptake                `protobuf:"bytes,1,opt,name=uptake,proto3" json:"uptake,omitempty"`
 	Nodes         uint32                 `protobuf:"varint,2,opt,name=nodes,proto3" json:"nodes,omitempty"`
-	Away          uint32                 `protobuf:"varint,3,opt,name=away,proto3" json:"away,omitempty"`  // how many of these nodes are not present; their last report is used
+	Away          uint32                 `protobuf:"varint,3,opt,name=away,proto3" json:"away,omitempty"`  // 0, or `nodes` if they are offline; their last report is then used
 	Names         []string               `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"` // names of the first five nodes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -21255,6 +21255,7 @@ type Overview struct {
 	Devices       uint32       `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
 	DevicesOnline uint32       `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
 	RegroupPlan   *RegroupPlan `protobuf:"bytes,330,opt,name=regroup_plan,json=regroupPlan,proto3" json:"regroup_plan,omitempty"` // absent before protocol version 6
+	Away          []string     `protobuf:"bytes,9,rep,name=away,proto3" json:"away,omitempty"`                                    // the first 20 nodes that are neither present nor resting
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21362,6 +21363,13 @@ func (x *Overview) GetDevicesOnline() uint32 {
 func (x *Overview) GetRegroupPlan() *RegroupPlan {
 	if x != nil {
 		return x.RegroupPlan
+	}
+	return nil
+}
+
+func (x *Overview) GetAway() []string {
+	if x != nil {
+		return x.Away
 	}
 	return nil
 }
@@ -21532,7 +21540,7 @@ type ModelOverview struct {
 	LiveNodes   uint32       `protobuf:"varint,12,opt,name=live_nodes,json=liveNodes,proto3" json:"live_nodes,omitempty"`
 	LiveRelease uint64       `protobuf:"varint,18,opt,name=live_release,json=liveRelease,proto3" json:"live_release,omitempty"` // the newest release that the live metric covers; 0 if unknown
 	Blind       string       `protobuf:"bytes,13,opt,name=blind,proto3" json:"blind,omitempty"`                                 // human-readable reason why the live metric is absent or omits some nodes
-	Serving     uint32       `protobuf:"varint,14,opt,name=serving,proto3" json:"serving,omitempty"`                            // number of nodes that have the release they should serve
+	Serving     uint32       `protobuf:"varint,14,opt,name=serving,proto3" json:"serving,omitempty"`                            // number of connected nodes that have the release they should serve
 	Due         uint32       `protobuf:"varint,15,opt,name=due,proto3" json:"due,omitempty"`                                    // number of nodes that should serve a release
 	Curve       []*LivePoint `protobuf:"bytes,16,rep,name=curve,proto3" json:"curve,omitempty"`                                 // the live metric by day, oldest first
 	// Releases published during the days of the curve, oldest first.
@@ -23786,7 +23794,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03how\x18\x03 \x01(\tR\x03how\x12\x18\n" +
 	"\apercent\x18\x04 \x01(\rR\apercent\x12\x10\n" +
 	"\x03day\x18\x05 \x01(\rR\x03day\"\x11\n" +
-	"\x0fOverviewRequest\"\x86\x03\n" +
+	"\x0fOverviewRequest\"\x9a\x03\n" +
 	"\bOverview\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12/\n" +
@@ -23799,7 +23807,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"blindSpots\x12\x19\n" +
 	"\adevices\x18\xe6\x01 \x01(\rR\adevices\x12&\n" +
 	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\x129\n" +
-	"\fregroup_plan\x18\xca\x02 \x01(\v2\x15.choir.v1.RegroupPlanR\vregroupPlan\"7\n" +
+	"\fregroup_plan\x18\xca\x02 \x01(\v2\x15.choir.v1.RegroupPlanR\vregroupPlan\x12\x12\n" +
+	"\x04away\x18\t \x03(\tR\x04away\"7\n" +
 	"\vRegroupPlan\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.choir.v1.RegroupJobR\x04jobs\"\xe9\x01\n" +
 	"\n" +

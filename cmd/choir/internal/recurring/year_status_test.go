@@ -123,6 +123,9 @@ func TestASteadyYear(t *testing.T) {
 			time.Sleep(poll)
 			now := map[string]bool{}
 			for _, c := range s.concerns() {
+				if s.isWeekendAbsence(day, c) {
+					continue
+				}
 				key := fmt.Sprint(c.Kind, c.Nodes)
 				now[key] = true
 				if !before[key] {
@@ -137,6 +140,12 @@ func TestASteadyYear(t *testing.T) {
 			t.Fail()
 		}
 	})
+}
+
+// isWeekendAbsence reports whether an alert rightly names shops that are off and have missed a run.
+func (s *story) isWeekendAbsence(day int, c concern) bool {
+	online := func(m *replay.Member) bool { return !m.Offline() && slices.Contains(c.Nodes, m.Name) }
+	return isWeekend(day) && c.Kind == overview.Silent && !slices.ContainsFunc(s.Members, online)
 }
 
 func (s *story) switchTo(m *replay.Member, off bool) {

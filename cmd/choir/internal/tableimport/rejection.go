@@ -34,13 +34,13 @@ func (c *Command) recordRejection(ctx context.Context, h target, kind importlog.
 			kind = importlog.Unreadable
 		}
 	}
-	if h.Table(name).NoteRefusal(ctx, kind) == nil || name != "" {
+	if h.Table(name).NoteRefusal(ctx, kind, c.File) == nil || name != "" {
 		return
 	}
 	tables, _ := h.Tables(ctx)
 	for _, table := range tables {
 		if slices.Contains(c.likelyTables, table.Name) || c.AllTables && c.likelyTables == nil {
-			_ = h.Table(table.Name).NoteRefusal(ctx, kind)
+			_ = h.Table(table.Name).NoteRefusal(ctx, kind, c.File)
 		}
 	}
 }

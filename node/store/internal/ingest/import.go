@@ -198,9 +198,9 @@ func (im *Importer) logRefusal(ctx context.Context, src Source, done Imported, e
 	switch {
 	case src.dry != nil || ctx.Err() != nil || errors.Is(err, context.Canceled):
 	case err != nil:
-		_ = im.table.NoteRefusal(ctx, refusalKind(err))
+		_ = im.table.NoteRefusal(ctx, refusalKind(err), src.Name)
 	case done.Already:
-		_ = im.table.NoteRefusal(ctx, importlog.ImportedBefore)
+		_ = im.table.NoteRefusal(ctx, importlog.ImportedBefore, src.Name)
 	}
 }
 

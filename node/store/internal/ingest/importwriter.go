@@ -304,7 +304,7 @@ func (f *fileWriter) save(p *planner, r *engine.ImportRecord, done *Imported) er
 		r = cmp.Or(r, p.earlier)
 	case unchanged:
 		f.saveWarnings(r)
-		f.tx.LogIdleFile(digest, f.file.read > 0)
+		f.tx.LogIdleFile(f.src.Name, digest, f.file.read > 0)
 	default:
 		f.saveWarnings(r)
 		f.tx.LogFile(digest)

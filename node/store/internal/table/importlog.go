@@ -26,14 +26,14 @@ func (t *Table) ImportLog() importlog.Record {
 }
 
 // NoteRefusal records in the import log that a file for this table was rejected.
-func (t *Table) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
+func (t *Table) NoteRefusal(ctx context.Context, kind importlog.Kind, file string) error {
 	if !kind.IsKnown() {
 		return errors.New("record a rejected import: unknown kind")
 	}
 	if t.Schema() == nil {
 		return engine.ErrNoSchema
 	}
-	t.refusal.Store(new(t.ImportLog().Refuse(t.Now(), kind)))
+	t.refusal.Store(new(t.ImportLog().Refuse(t.Now(), kind, file)))
 	return t.SaveImportLog(ctx, func(*Tx) {})
 }
 
@@ -118,10 +118,10 @@ func (tx *Tx) LogFile(digest string) {
 //
 // The previous file's digest comes from the import log, not from the table's list of imports. That
 // list may omit a file that only replaced existing rows, or whose rows have expired.
-func (tx *Tx) LogIdleFile(digest string, hasRows bool) {
+func (tx *Tx) LogIdleFile(file, digest string, hasRows bool) {
 	tx.editImportLog(func(r *importlog.Record) {
 		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && !tx.IsDryRun() {
-			tx.table.refusal.Store(new(r.Refuse(tx.table.Now(), importlog.ImportedBefore)))
+			tx.table.refusal.Store(new(r.Refuse(tx.table.Now(), importlog.ImportedBefore, file)))
 			r.Refusal = *tx.table.refusal.Load()
 		} else {
 			r.TakeFile(tx.table.Now(), markOf(digest))

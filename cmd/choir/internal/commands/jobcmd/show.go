@@ -114,13 +114,16 @@ func (c *showCommand) print(out io.Writer, v *jobView, s *choirv1.JobStatus) err
 		timings = timing.Lines(s)
 	}
 	if v.Terms != nil {
-		fmt.Fprint(out, v.Terms)
+		fmt.Fprint(out, v.Terms.InForce())
 	}
 	if v.ApprovedBy != "" {
 		fmt.Fprintln(out, "approved by officer", v.ApprovedBy)
 	}
 	if v.Update != nil {
 		fmt.Fprintln(out, "an update is pending:")
+		if v.Terms != nil {
+			fmt.Fprint(out, oversight.FormatLines(v.Terms.UpdateLines()))
+		}
 		v.Update.print(out)
 	}
 	if v.Epsilon > 0 {

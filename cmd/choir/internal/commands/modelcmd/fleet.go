@@ -26,7 +26,7 @@ func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
 	}
 	tab, verified := cli.NewTable("SERVES", "NODES", "OFFLINE", "NAMES", "DETAILS"), false
 	for _, g := range groups {
-		tab.Add(rollout.Release(g.Uptake), g.Nodes, g.Away, rollout.Names(g),
+		tab.Add(rollout.GroupRelease(g), g.Nodes, g.Away, rollout.Names(g),
 			rollout.ExplainState(g.Uptake))
 		verified = verified || g.Uptake.VerifiedOnly
 	}

@@ -18,6 +18,7 @@ type overviewView struct {
 	Nodes      uint32      `json:"nodes"`
 	Present    uint32      `json:"present"`
 	Resting    uint32      `json:"resting"`
+	Away       []string    `json:"away"` // the first 20 nodes that are neither present nor resting
 	Devices    uint32      `json:"devices,omitempty"`
 	Online     uint32      `json:"devices_online,omitempty"`
 	Models     []modelView `json:"models"`
@@ -80,7 +81,8 @@ type alertView struct {
 
 func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 	v := overviewView{o.Cluster, cli.Timestamp(o.TimeMs), confirmed, o.Nodes, o.Present, o.Resting,
-		o.Devices, o.DevicesOnline, []modelView{}, []alertView{}, append([]string{}, o.BlindSpots...)}
+		append([]string{}, o.Away...), o.Devices, o.DevicesOnline, []modelView{}, []alertView{},
+		append([]string{}, o.BlindSpots...)}
 	for _, m := range o.Models {
 		v.Models = append(v.Models, newModelView(m))
 	}

@@ -26,7 +26,11 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	}
 	var b strings.Builder
 	if confirmed {
-		fmt.Fprintf(&b, "%s has %s\n\n", o.Cluster, overview.DescribeFleet(o))
+		fmt.Fprintf(&b, "%s has %s\n", o.Cluster, overview.DescribeFleet(o))
+		if away := overview.DescribeAway(o); away != "" {
+			fmt.Fprintf(&b, "away: %s\n", away)
+		}
+		b.WriteString("\n")
 		if err := modelTable(models, o).Print(&b, "no models yet"); err != nil {
 			return err
 		}

@@ -54,7 +54,8 @@ func TestWithoutALeader(t *testing.T) {
 }
 
 func TestALargeFederationFitsOnAScreen(t *testing.T) {
-	o := &choirv1.Overview{Cluster: "shop", TimeMs: 1e12, Nodes: 5000, Present: 4000, Resting: 900}
+	o := &choirv1.Overview{Cluster: "shop", TimeMs: 1e12, Nodes: 5000, Present: 4000, Resting: 900,
+		Away: strings.Fields("a b c d e f")}
 	for i := range 30 {
 		auc := &choirv1.Figure{Title: "AUC", Millionths: 810_000}
 		o.Models = append(o.Models, &choirv1.ModelOverview{Model: fmt.Sprint("m", i), Release: 2,
@@ -69,7 +70,8 @@ func TestALargeFederationFitsOnAScreen(t *testing.T) {
 	}
 	lines := strings.Split(screen.String(), "\n")
 	if len(lines) > 36 || lines[0] != "shop has 5000 nodes: 4000 present, 900 resting, 100 away" ||
-		strings.Join(strings.Fields(lines[3]), " ") !=
+		lines[1] != "away: a, b, c and 97 more" ||
+		strings.Join(strings.Fields(lines[4]), " ") !=
 			"m29 2 3 days 2 hours ago in 5 hours AUC 0.810 - live 4999 of 5000" ||
 		!strings.Contains(screen.String(), "and 22 more alerts; add --all") {
 		t.Error(screen.String())
