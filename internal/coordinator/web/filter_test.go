@@ -55,7 +55,7 @@ func TestNodesAreFiltered(t *testing.T) {
 	for i := range 30 {
 		s.state.Nodes[fmt.Sprint("shop", i)] = state.Node{}
 	}
-	want(t, page(t, s, "/nodes?q=shop"), "1–25 of 30", `href="?from=25&amp;q=shop"`)
+	want(t, page(t, s, "/nodes?q=shop"), "1–15 of 30", `href="?from=15&amp;q=shop"`)
 }
 
 func TestReleasesAreFilteredAndPaged(t *testing.T) {

@@ -32,7 +32,7 @@ var templateFuncs = template.FuncMap{
 	"list":   func(xs []string) string { return strings.Join(xs, ", ") },
 	"plural": plural,
 	"minute": formatMinute,
-	"ever":   formatMinuteOrNever,
+	"ever":   formatHourOrNever,
 	"day":    formatDay,
 
 	"away":      overview.DescribeAway,
@@ -55,7 +55,7 @@ var templateFuncs = template.FuncMap{
 	"why":          rollout.ExplainState,
 	"damage":       rollout.Damage,
 	"serves":       summarizeReleases,
-	"problems":     rollout.Remarks,
+	"problem":      firstRemark,
 }
 
 // formatNumber formats a number with thin spaces between thousands.
@@ -79,12 +79,12 @@ func formatMinute(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04")
 }
 
-// formatMinuteOrNever is like formatMinute, but returns "never" for 0.
-func formatMinuteOrNever(ms int64) string {
+// formatHourOrNever formats a time of which nodes report only the hour. It returns "never" for 0.
+func formatHourOrNever(ms int64) string {
 	if ms == 0 {
 		return "never"
 	}
-	return formatMinute(ms)
+	return formatMinute(ms) + time.UnixMilli(ms).UTC().Format("–15") + ":59"
 }
 
 // formatDay formats a number of days since the Unix epoch as a date.

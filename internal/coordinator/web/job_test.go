@@ -56,7 +56,7 @@ func TestJobPagesShowARollback(t *testing.T) {
 	s.state.Releases["shop"] = []state.Release{first, second, again}
 	s.state.Jobs["purchase"].Release = 2
 	want(t, page(t, s, "/jobs/purchase"), `"/releases/shop/3"`, "rollback to release 1", "AUC 0.912")
-	want(t, page(t, s, "/jobs"), ">shop 3<")
+	want(t, page(t, s, "/jobs"), ">shop 3<", "rollback to release 1")
 
 	s.state.Jobs["purchase"].Release = 1 // the rollback replaced another job's release
 	never(t, page(t, s, "/jobs/purchase"), "/releases/shop/3")
@@ -84,10 +84,10 @@ func TestTreesHaveNoEpochs(t *testing.T) {
 	want(t, page(t, s, "/jobs/purchase"), "mlp 32 16", "2 epochs, batch size 32")
 	spec := j.MustSpec()
 	spec.Algorithm, _ = jobspec.Encode(&fedavg.Settings{Architecture: model.Architecture{
-		Layers: []model.LayerSpec{{Kind: "trees", Trees: 400, Depth: 6, Rate: .12}}}})
+		Name: "trees", Trees: 400, Depth: 6}})
 	j.Spec, _ = proto.Marshal(spec)
 	body := page(t, s, "/jobs/purchase")
-	want(t, body, "at most 400 trees of depth 6, learning rate 0.12")
+	want(t, body, "maximum number: 400, depth: 6, learning rate: default")
 	never(t, body, "epoch", "batch size", "Clip norm")
 }
 

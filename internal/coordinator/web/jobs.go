@@ -15,6 +15,7 @@ type jobRow struct {
 	Notice             advice.Text
 	NextRun            string
 	Release            uint64
+	Restores           uint64 // the release to which Release rolled back, or 0
 	Latest             runs.Run
 }
 
@@ -37,6 +38,7 @@ func jobs(r *http.Request, s *state.State) (view, error) {
 		row.Release, _ = s.Result(j)
 		if r, ok := rollbackAfter(s, spec.Model, row.Release); ok {
 			row.Release = r.Version
+			row.Restores = r.From
 		}
 		if notice := noticeOf(s, j); row.Latest.Reason == "" || j.Halted != "" ||
 			!strings.Contains(notice.String(), row.Latest.Reason) {

@@ -79,10 +79,10 @@ func trainingOf(spec *choirv1.JobSpec, family capability.Part) []fact {
 
 func describeArchitecture(a model.Architecture, family capability.Part) string {
 	switch {
-	case len(a.Layers) == 1 && a.Layers[0].Kind == model.TreesName:
-		l := a.Layers[0]
-		return fmt.Sprintf("at most %s of depth %d, learning rate %g",
-			plural(l.Trees, "tree", "trees"), l.Depth, l.Rate)
+	case a.Name == model.TreesName:
+		return fmt.Sprintf("trees; maximum number: %s, depth: %s, learning rate: %s",
+			orZero(float64(a.Trees), "default"), orZero(float64(a.Depth), "default"),
+			orZero(a.Rate, "default"))
 	case !family.Has(capability.Gradients):
 		return strings.TrimPrefix(family.Name, "architecture ")
 	case a.Name != "":
@@ -107,7 +107,7 @@ func orZero(v float64, zero string) string {
 
 func formatGoal(goal uint32) string {
 	if goal == 0 {
-		return "one update from every enrolled node"
+		return "one update from every eligible node that is online"
 	}
 	return plural(goal, "update", "updates") + " per round"
 }

@@ -26,6 +26,9 @@ type nodesBody struct {
 	HasLabels  bool // whether a node on this page has labels
 }
 
+// nodeRows is the number of nodes on a page. Their names are never cut, so a row may be tall.
+const nodeRows = 15
+
 // behind selects the nodes that lack their expected release or cannot install releases.
 const behind = "behind"
 
@@ -58,7 +61,7 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 	if n := s.DeviceCount(); n > 0 {
 		b.Facts = append(b.Facts, theme.Fact{Name: "Devices", Value: formatNumber(n), Note: "not listed"})
 	}
-	b.Pager = pageBy(r, "from", listRows, len(b.Nodes))
+	b.Pager = pageBy(r, "from", nodeRows, len(b.Nodes))
 	b.Nodes = pageSlice(b.Pager, b.Nodes)
 	b.HasLabels = slices.ContainsFunc(b.Nodes,
 		func(n *choirv1.NodeStatus) bool { return len(n.Labels) > 0 })
@@ -114,6 +117,22 @@ func summarizeReleases(n *choirv1.NodeStatus) string {
 		text += " " + rollout.WhenLastSeen
 	}
 	return text
+}
+
+// firstRemark returns the first remark on a node's releases, or "". It omits a model's name that
+// would leave no space for the remark.
+func firstRemark(n *choirv1.NodeStatus) string {
+	all := rollout.Remarks(n)
+	if len(all) == 0 {
+		return ""
+	}
+	for _, u := range n.Uptake {
+		rest, found := strings.CutPrefix(all[0], u.Model+": ")
+		if found && utf8.RuneCountInString(names.Show(all[0])) > maxReleasesText {
+			return rest
+		}
+	}
+	return all[0]
 }
 
 // matchesNode reports whether text is part of a node's name or of a label, in either case. A text

@@ -197,3 +197,7 @@ func TestPagesSayThatALowerErrorIsBetter(t *testing.T) {
 		want(t, page(t, s, target), "lower is better")
 	}
 }
+
+func TestImportTimesAreShownAsWholeHours(t *testing.T) {
+	want(t, page(t, watchedSite(t), "/nodes/n1"), "2026-01-01 12:00–12:59")
+}

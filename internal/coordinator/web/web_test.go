@@ -412,7 +412,7 @@ func TestPaging(t *testing.T) {
 	}
 	seen := map[string]int{}
 	link := "/nodes"
-	for range 10 {
+	for range 17 {
 		body := page(t, s, link)
 		for _, name := range regexp.MustCompile(`>node-\d{3}`).FindAllString(body, -1) {
 			seen[name]++
@@ -424,16 +424,16 @@ func TestPaging(t *testing.T) {
 		link = "/nodes" + next[1]
 	}
 	if len(seen) != 250 {
-		t.Errorf("%d nodes in ten pages", len(seen))
+		t.Errorf("%d nodes in 17 pages", len(seen))
 	}
 	for name, n := range seen {
 		if n != 1 {
 			t.Errorf("%s is shown %d times", name, n)
 		}
 	}
-	want(t, page(t, s, "/nodes?from=200"), "201–225 of 250", `href="?from=175">← previous`)
+	want(t, page(t, s, "/nodes?from=200"), "201–215 of 250", `href="?from=185">← previous`)
 	for _, from := range []string{"250", "-1", "x", "18446744073709551615", "99999999999999999999"} {
-		want(t, page(t, s, "/nodes?from="+from), "1–25 of 250")
+		want(t, page(t, s, "/nodes?from="+from), "1–15 of 250")
 	}
 }
 
