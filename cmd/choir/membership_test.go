@@ -123,9 +123,16 @@ func (c *chain) regroup(succeeds bool, jobs int, texts ...string) {
 	c.says(said, texts...)
 }
 
-// wantRuns checks that every job releases a model that exactly these nodes evaluate, and that the
-// jobs on one table use the same sets. The jobs in `unchanged` may keep their release.
+// wantRuns is wantReleases for a federation that then needs no attention.
 func (c *chain) wantRuns(nodes string, unchanged ...string) {
+	c.wantReleases(nodes, unchanged...)
+	c.wantNoAlert()
+	c.regroup(true, 0, "no job needs regrouping")
+}
+
+// wantReleases checks that every job releases a model that exactly these nodes evaluate, and that
+// the jobs on one table use the same sets. The jobs in `unchanged` may keep their release.
+func (c *chain) wantReleases(nodes string, unchanged ...string) {
 	before := len(c.records())
 	time.Sleep(chainEvery + 2*time.Minute)
 	cohorts, sets, released := map[string][]string{}, map[string][][]string{}, map[string]bool{}
@@ -148,8 +155,6 @@ func (c *chain) wantRuns(nodes string, unchanged ...string) {
 			c.failf(ruleWorks, "sets %v, releases %v:\n%s", sets, released, c.choir("job show %s", job))
 		}
 	}
-	c.wantNoAlert()
-	c.regroup(true, 0, "no job needs regrouping")
 }
 
 // fixedSets returns the members of each fixed set in a round, in sorted order.
@@ -281,13 +286,13 @@ func TestMembershipAnAbsenceInMidRun(t *testing.T) {
 		if got := releases() - atStop; got < 2 {
 			c.failf(ruleWorks, "%d releases of the network in two periods of absence", got)
 		}
-		c.wantAlert("stalled", setJobs, "→ start n4")
+		c.wantAlert("stalled", chainJobs, "missed a run of job net → start n4")
 		c.regroup(false, 0, "start n4")
 		before := c.attempts()
 		c.shops = shops(c.parties["n1"], c.parties["n2"], c.parties["n3"])
 		c.skip(5)
 		time.Sleep(2 * time.Minute)
-		c.wantAlert("stalled", setJobs, "→ start n4")
+		c.wantAlert("stalled", chainJobs, "→ start n4")
 		if got := c.attempts() - before; got > 0 {
 			c.failf(ruleWorks, "%d attempts during the absence", got)
 		}
@@ -305,7 +310,9 @@ func TestMembershipRegroupingWithoutAnOfflineMember(t *testing.T) {
 		c.join("n5")
 		c.regroup(false, 0, "add --even-if-offline")
 		c.choir("job regroup --all --even-if-offline --yes")
-		c.wantRuns("n2 n3 n4 n5")
+		c.wantReleases("n2 n3 n4 n5")
+		c.wantAlert("silent", chainJobs, "node n1: offline", "missed a run")
+		c.regroup(true, 0, "no job needs regrouping")
 	})
 }
 
