@@ -50,7 +50,8 @@ func TestNodesAreFiltered(t *testing.T) {
 	checkFilters(t, watchedSite(t), "/nodes",
 		map[string]string{"state=behind": "n1", "state=resting": "n2"})
 	body := page(t, s, "/nodes?q=%22%3E%3Cb%3E&state=away&follow=1")
-	want(t, body, "No node matches", `value="&#34;&gt;&lt;b&gt;"`, `"away" selected`, `<input disabled `)
+	want(t, body, "No node matches", `value="&#34;&gt;&lt;b&gt;"`, `"away" selected`,
+		`<input disabled `)
 	want(t, body, `<a href="?q=%22%3E%3Cb%3E&amp;state=away">Stop auto-refresh to filter`)
 	for i := range 30 {
 		s.state.Nodes[fmt.Sprint("shop", i)] = state.Node{}

@@ -90,7 +90,8 @@ func (c *console) job(r *http.Request, s *state.State) (view, error) {
 	b := jobBody{Name: j.Name, State: j.Shown(), Model: spec.Model, Doing: roundProgress(j),
 		Tiles:    slices.Concat(resultTiles(s, j, spec, all), definitionTiles(j, spec)),
 		Commands: jobCommands(s, j, spec), Pager: pageBy(r, "from", runRows, len(all)), Notes: j.Notes(),
-		Settings: append(factsOf(spec, j.Declared().Family), fact{"Coordinators receive", j.Stated().Masks.String()},
+		Settings: append(factsOf(spec, j.Declared().Family),
+			fact{"Coordinators receive", j.Stated().Masks.String()},
 			fact{"Time of day", orNone(j.Routine.At, "none")},
 			fact{"Releases kept", formatLimit(j.Routine.KeepReleases)})}
 	// A single run says more by its learning curve than by one point.
