@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/names"
@@ -24,6 +25,9 @@ type nodesBody struct {
 	Successors map[string]string
 	HasLabels  bool // whether a node on this page has labels
 }
+
+// nodeRows is the number of nodes on a page. Their names are never cut, so a row may be tall.
+const nodeRows = 15
 
 // behind selects the nodes that lack their expected release or cannot install releases.
 const behind = "behind"
@@ -57,7 +61,7 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 	if n := s.DeviceCount(); n > 0 {
 		b.Facts = append(b.Facts, theme.Fact{Name: "Devices", Value: formatNumber(n), Note: "not listed"})
 	}
-	b.Pager = pageBy(r, "from", listRows, len(b.Nodes))
+	b.Pager = pageBy(r, "from", nodeRows, len(b.Nodes))
 	b.Nodes = pageSlice(b.Pager, b.Nodes)
 	b.HasLabels = slices.ContainsFunc(b.Nodes,
 		func(n *choirv1.NodeStatus) bool { return len(n.Labels) > 0 })
@@ -87,6 +91,48 @@ func presence(n *choirv1.NodeStatus, successor string) string {
 		return "resting"
 	}
 	return "away"
+}
+
+// maxReleasesText is the number of characters that a row of the list has for a node's releases.
+const maxReleasesText = 44
+
+// summarizeReleases lists a node's releases. If they do not fit into a row, it counts them, because
+// a shortened list would hide the versions.
+func summarizeReleases(n *choirv1.NodeStatus) string {
+	text := strings.Join(rollout.ServedReleases(n), ", ")
+	if utf8.RuneCountInString(names.Show(text)) <= maxReleasesText {
+		return text
+	}
+	served := 0
+	for _, u := range n.Uptake {
+		if u.State != rollout.Unused && u.Version > 0 {
+			served++
+		}
+	}
+	text = plural(served, "model", "models")
+	if len(n.Uptake) == 1 {
+		text = "release " + rollout.Release(n.Uptake[0])
+	}
+	if rollout.IsAway(n) {
+		text += " " + rollout.WhenLastSeen
+	}
+	return text
+}
+
+// firstRemark returns the first remark on a node's releases, or "". It omits a model's name that
+// would leave no space for the remark.
+func firstRemark(n *choirv1.NodeStatus) string {
+	all := rollout.Remarks(n)
+	if len(all) == 0 {
+		return ""
+	}
+	for _, u := range n.Uptake {
+		rest, found := strings.CutPrefix(all[0], u.Model+": ")
+		if found && utf8.RuneCountInString(names.Show(all[0])) > maxReleasesText {
+			return rest
+		}
+	}
+	return all[0]
 }
 
 // matchesNode reports whether text is part of a node's name or of a label, in either case. A text
