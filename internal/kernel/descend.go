@@ -13,9 +13,9 @@ const (
 	branchRows  = 4096 // number of rows that stay in the CPU cache while all nodes read them
 )
 
-// Descend moves rows one level down a tree. places[i] is the index of row i's node in `level`, which
-// has at most 128 nodes. Node n has the children 2n and 2n+1. `bins` holds the rows' inputs in
-// column-major order. The result is the same on every path.
+// Descend moves rows one level down a tree. places[i] is the index of row i's node in `level`,
+// which has at most 128 nodes. Node n has the children 2n and 2n+1. `bins` holds the rows' inputs
+// in column-major order. The result is the same on every path.
 func Descend(places []uint8, bins []uint16, level []Branch) {
 	rows, whole := len(places), 0
 	// The vector kernel reads all rows once per node, so it pays only up to some number of nodes.

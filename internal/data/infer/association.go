@@ -130,7 +130,9 @@ func (t *target) pairsOf(groups []int) []int32 {
 	classes := slices.Max(t.class) + 2 // including -1
 	pairs := make([]int32, len(groups))
 	if (slices.Max(groups)+1)*classes > len(groups) {
-		return series.DenseIDs(len(groups), func(i int) int { return groups[i]*classes + t.class[i] + 1 })
+		return series.DenseIDs(len(groups), func(i int) int {
+			return groups[i]*classes + t.class[i] + 1
+		})
 	}
 	for i, group := range groups {
 		pairs[i] = int32(group*classes + t.class[i] + 1)

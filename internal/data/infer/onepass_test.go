@@ -64,7 +64,8 @@ func (f *meteredFile) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// draftLong drafts files as large ones, or else as small ones. It returns the passes over the first.
+// draftLong drafts files as large ones, or else as small ones. It returns the passes over the
+// first.
 func draftLong(large bool, logLimit int, texts ...[]byte) (*Draft, int, error) {
 	var files []File
 	for i, text := range texts {

@@ -103,8 +103,9 @@ func (c *collection) identifiesDay(s *schemas.Schema, rows []datedRow) bool {
 	return int(slices.Max(joint))+1 >= minDayValues*nodes
 }
 
-// valuesOfDays numbers a column's values in the first row of each day. It also returns ten times the
-// share of the later rows that differ from that row. It stops and returns nil once that reaches 1.
+// valuesOfDays numbers a column's values in the first row of each day. It also returns ten times
+// the share of the later rows that differ from that row. It stops and returns nil once that reaches
+// 1.
 func (c *collection) valuesOfDays(
 	column *sharedColumn, rows []datedRow, dayOf []int32, days int,
 ) (values []int32, within float64) {

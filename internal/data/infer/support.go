@@ -56,7 +56,8 @@ func newSupportCounter(plan *supportPlan) *supportCounter {
 	if plan == nil {
 		return nil
 	}
-	c := &supportCounter{plan: plan, values: map[string]map[string]support{}, seed: maphash.MakeSeed()}
+	c := &supportCounter{plan: plan, values: map[string]map[string]support{},
+		seed: maphash.MakeSeed()}
 	if plan.sessions {
 		c.signIns = signIns{}
 	}

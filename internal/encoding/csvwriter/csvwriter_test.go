@@ -55,7 +55,8 @@ func TestRowsAreQuotedAsByTheStandardLibrary(t *testing.T) {
 				rows = append(rows, []string{a}, []string{a, b})
 			}
 		}
-		if own.WriteAll(rows) != nil || standard.WriteAll(rows) != nil || got.String() != want.String() {
+		if own.WriteAll(rows) != nil || standard.WriteAll(rows) != nil ||
+			got.String() != want.String() {
 			t.Errorf("separator %q: the output differs", separator)
 		}
 	}

@@ -47,7 +47,9 @@ func (s Scorer) Logit(p float64) float32 {
 
 // Answer converts one row's outputs to a number, the probability of true, or that of each class.
 // Unlike outputs, answers mean the same in every release.
-func (s Scorer) Answer(outputs []float32) []float64 { return s.appendAnswer(nil, s.kind(), outputs) }
+func (s Scorer) Answer(outputs []float32) []float64 {
+	return s.appendAnswer(nil, s.kind(), outputs)
+}
 
 // Answers yields the index and the Answer of each row of outputs. The answers share one allocation.
 func (s Scorer) Answers(outputs []float32) iter.Seq2[int, []float64] {

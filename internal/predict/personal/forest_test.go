@@ -8,7 +8,8 @@ import (
 func TestRowsOfABlockReachLeavesOfDifferentDepths(t *testing.T) {
 	// Bin 1 of column 0 goes right, to a leaf. Other rows go right if column 1 has bin 63.
 	uneven := tree{Values: []float32{1, 10, 2, 20, 3, 30}, Nodes: []node{
-		{Right: 1 << 1, Next: 1}, {Right: 1 << 63, Column: 1, Next: 3}, {Next: 0}, {Next: 2}, {Next: 4}}}
+		{Right: 1 << 1, Next: 1}, {Right: 1 << 63, Column: 1, Next: 3}, {Next: 0}, {Next: 2},
+		{Next: 4}}}
 	leaf := tree{Values: []float32{.5, .25}, Nodes: []node{{}}}
 	f := forest{Start: []float32{100, 200}, Trees: []tree{uneven, leaf}}
 	got := slices.Repeat([]float32{-1}, 6)

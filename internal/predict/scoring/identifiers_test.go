@@ -7,7 +7,8 @@ import (
 )
 
 func FuzzTextsDecodeAsStrings(f *testing.F) {
-	for _, list := range []string{`["a","","b c"]`, `[""]`, `[]`, `null`, `[",",""]`, `["a", ",", "b"]`,
+	for _, list := range []string{`["a","","b c"]`, `[""]`, `[]`, `null`, `[",",""]`,
+		`["a", ",", "b"]`,
 		`["a\",\"b"]`, `["\u00e9"]`, "[\"\xff\"]", `["a",1,"b"]`, `["a",null,"b"]`, `["a",["b"],"c"]`} {
 		f.Add([]byte(list))
 	}

@@ -91,7 +91,8 @@ func (h Heatmap) cell(b *strings.Builder, r, c int, edge, side, rowHeight, share
 	words := fmt.Sprintf("%s %s, %s %s: "+format, h.YLabel, nameOf(h.Rows, r), h.XLabel,
 		nameOf(h.Columns, c), h.Cells[r][c])
 	fmt.Fprintf(b, `<rect class="k0" x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill-opacity="%.3f"><title>%s</title></rect>`,
-		edge+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share, html.EscapeString(words))
+		edge+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share,
+		html.EscapeString(words))
 }
 
 // labelStride returns n such that labelling every n-th cell avoids overlaps. Its arguments are the

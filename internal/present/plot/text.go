@@ -121,5 +121,6 @@ func frame(title string, titleX, wide, high float64, body string) string {
 // noData returns a chart that has only a title.
 func noData(title string, high float64) string {
 	return frame(title, left, width, high,
-		fmt.Sprintf(`<text x="%g" y="%g" text-anchor="middle">no data</text>`, width/2, top+(high-top)/2))
+		fmt.Sprintf(`<text x="%g" y="%g" text-anchor="middle">no data</text>`, width/2,
+			top+(high-top)/2))
 }

@@ -41,7 +41,8 @@ func monthStarts(low, high float64) (days []float64) {
 			months = m
 		}
 	}
-	for t := time.Date(dateOf(low).Year(), 1, 1, 0, 0, 0, 0, time.UTC); ; t = t.AddDate(0, months, 0) {
+	newYear := time.Date(dateOf(low).Year(), 1, 1, 0, 0, 0, 0, time.UTC)
+	for t := newYear; ; t = t.AddDate(0, months, 0) {
 		day := float64(t.Unix() / secondsPerDay)
 		if day > high {
 			return days

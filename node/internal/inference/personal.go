@@ -68,8 +68,8 @@ func (s *Server) personalAdjuster(
 }
 
 // unadaptedNote is the warning for personal predictions among which some are the federated model's.
-const unadaptedNote = "rows with a category that this node's training rows lack got the federated " +
-	"model's prediction"
+const unadaptedNote = "rows with a category that this node's training rows lack got the " +
+	"federated model's prediction"
 
 // countUnadapted returns the number of rows for which a personal model keeps the release's outputs.
 func countUnadapted(own PersonalModel, rows []schemas.Row) (n int) {

@@ -46,7 +46,8 @@ func TestRepliesDiscloseUnadaptedRows(t *testing.T) {
 
 	served := s.models()["toy"]
 	_, personalID := s.personalModel(served, nil)
-	batch := scoring.EncodeRequest(scoring.Request{Model: personalID}, []schemas.Row{{99, 100, 0, 1, 0}})
+	batch := scoring.EncodeRequest(scoring.Request{Model: personalID},
+		[]schemas.Row{{99, 100, 0, 1, 0}})
 	got, err := s.scoreBatch(t.Context(), served, batch, fullAccess)
 	if err != nil || !slices.Contains(got.Notes, unadaptedNote) {
 		t.Errorf("a batch has the notes %q: %v", got.Notes, err)
@@ -80,7 +81,9 @@ func TestPersonalAnswers(t *testing.T) {
 	_, id := nodetest.Encode(t, m)
 	s.Swap(m, 1, id)
 	s.deps.Personal = func(*model.Model) PersonalModel {
-		return adjustFunc(func(rows []schemas.Row, outputs []float32) { outputs[0] += float32(rows[0][0]) })
+		return adjustFunc(func(rows []schemas.Row, outputs []float32) {
+			outputs[0] += float32(rows[0][0])
+		})
 	}
 	var reply struct {
 		Parameters map[string]string

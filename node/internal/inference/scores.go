@@ -52,9 +52,9 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 }
 
 // personalModel returns a release's personal model, or nil, and an id for that model. The id is a
-// hash of the model's outputs for a few fixed rows. It therefore stays the same after a restart, but
-// changes when the model is retrained. A mix follows the table as the history features do, so its
-// id never changes.
+// hash of the model's outputs for a few fixed rows. It therefore stays the same after a restart,
+// but changes when the model is retrained. A mix follows the table as the history features do, so
+// its id never changes.
 func (s *Server) personalModel(m *release, mix *servedMix) (own PersonalModel, id string) {
 	if m.histories.usesLocalSales() {
 		return nil, m.digest + "+local"

@@ -195,8 +195,8 @@ func (b *batcher) send() error {
 	case old = <-b.spare:
 	default:
 	}
-	b.next = batch{rows: emptied(old.rows, len(full.rows)), cells: emptied(old.cells, len(full.cells)),
-		values: emptied(old.values, len(full.rows))}
+	b.next = batch{rows: emptied(old.rows, len(full.rows)),
+		cells: emptied(old.cells, len(full.cells)), values: emptied(old.values, len(full.rows))}
 	full.ids = scoring.Identifiers{}
 	for k, texts := range b.ids {
 		if len(texts) > 0 {

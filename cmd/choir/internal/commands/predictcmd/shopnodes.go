@@ -203,8 +203,8 @@ func (c *Command) ownRows() (node string, _ *localnode.RowFilter) {
 	return config.Name, own
 }
 
-// checkDefaultNode handles KEY=VALUE inputs that select no shop. It refuses them if the model reads a
-// shop's rows.
+// checkDefaultNode handles KEY=VALUE inputs that select no shop. It refuses them if the model reads
+// a shop's rows.
 func (c *Command) checkDefaultNode(ctx context.Context, t *cli.Terminal) error {
 	unnamed := c.RequireChosenNode()
 	if unnamed == nil {
