@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -206,6 +207,21 @@ func TestErasureCoversASessionThatArrivesLater(t *testing.T) {
 		f.visit("a", late)
 		f.wantItems("a", "3 6 7 11 13 14 15")
 	}
+}
+
+// The session's tombstone is stored by then, so a retry would not search for its events again.
+func TestAPostErasesItsSessionEvenIfTheClientHangsUp(t *testing.T) {
+	f := browsed(t)
+	f.visit("a", "v/@-3=8")
+	f.erase("77")
+	f.now = f.now.Add(2 * oneDay)
+	ctx, hangUp := context.WithCancel(f.t.Context())
+	wait := f.named("a").QueueAppend(ctx, strings.NewReader(f.events("a", "v/77@-1=10")),
+		Source{Part: Train}, "", func(Appended) {})
+	hangUp()
+	_, err := wait()
+	f.ok(err)
+	f.wantItems("a", "3 6 7")
 }
 
 func TestErasedSessionsStayErasedAfterARestore(t *testing.T) {

@@ -98,9 +98,8 @@ func (im *Importer) QueueAppend(
 	return func() (Appended, error) {
 		// Even a retry or a refusal must wait, because it may rest on a queued batch.
 		err := cmp.Or(tx.Wait(), err)
-		if err == nil {
-			err = b.destroyBlocked(ctx, im)
-		}
+		// Even a batch that fails has stored its tombstones, and a retry would not find them new.
+		err = cmp.Or(err, b.destroyBlocked(context.WithoutCancel(ctx), im))
 		if errors.Is(err, ErrRepeatedKey) || errors.Is(err, ErrTokenReused) {
 			return fail(err)
 		}
