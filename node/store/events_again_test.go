@@ -203,3 +203,19 @@ func TestLocalTimesDoNotDoublePostedEvents(t *testing.T) {
 		}
 	}
 }
+
+func TestEventsWithoutASessionAreToldApartByTheirCustomer(t *testing.T) {
+	events := func(clock, prefix string) (text string) {
+		for customer := range 12 {
+			text += fmt.Sprintf("%s,,%s%d,cart,a,\n", clock, prefix, customer)
+		}
+		return eventHeader + text
+	}
+	e := newEventTable(t, eventSchema())
+	e.post(events("", "u"))
+	_, err := e.tryFile(events("2026-03-02 07:00", "u"))
+	nodetest.WantError(t, err, "12 events were posted with other times")
+	if done := e.file(events("2026-03-02 07:00", "other")); done.Added != 12 {
+		t.Errorf("other customers' events: %s", done)
+	}
+}

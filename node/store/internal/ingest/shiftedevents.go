@@ -28,17 +28,14 @@ func (p *planner) checkShiftedEvents(ctx context.Context) error {
 	if !p.events || s.Keyed() || p.src.CSV.AsIs || p.fresh < minRepeatedRows {
 		return nil
 	}
-	hasSessions := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Session })
-	untimed := newRowHasher(s, func(c *schemas.Column) bool {
-		return c.Session || c.Owner && !hasSessions || c.Event || c.Search || c.Name == s.Label
-	})
+	untimed := untimedHash(s)
 	posted, err := p.postedNearPeriod(ctx, untimed)
 	if err != nil || posted.unpaired < minRepeatedRows {
 		return err
 	}
 	copies := 0
 	err = p.eachFresh(func(_ int, row schemas.Row, _ *engine.Meta) error {
-		if at, dated := p.layout.Time(row); dated && posted.take(untimed.hash(row), at) {
+		if at, dated := p.layout.Time(row); dated && posted.take(untimed(row), at) {
 			copies++
 		}
 		return nil
@@ -56,13 +53,30 @@ func (p *planner) checkShiftedEvents(ctx context.Context) error {
 	return err
 }
 
+// untimedHash returns a function that hashes what happened in an event, and in whose session. An
+// event without a session is identified by its customer.
+func untimedHash(s *schemas.Schema) func(schemas.Row) overlap.Hash {
+	isAction := func(c *schemas.Column) bool { return c.Event || c.Search || c.Name == s.Label }
+	bySession := newRowHasher(s, func(c *schemas.Column) bool { return c.Session || isAction(c) })
+	byCustomer := newRowHasher(s, func(c *schemas.Column) bool { return c.Owner || isAction(c) })
+	places := schemas.EventPlaces(s)
+	return func(row schemas.Row) overlap.Hash {
+		if session, _ := places.Visitor(row); math.IsNaN(session) {
+			return byCustomer.hash(row)
+		}
+		return bySession.hash(row)
+	}
+}
+
 // postedEvents describes the posted events near a file's period.
 type postedEvents struct {
 	paired, unpaired int
 	times            map[overlap.Hash][]float64 // of the unpaired events, by their other values
 }
 
-func (p *planner) postedNearPeriod(ctx context.Context, untimed *rowHasher) (postedEvents, error) {
+func (p *planner) postedNearPeriod(
+	ctx context.Context, untimed func(schemas.Row) overlap.Hash,
+) (postedEvents, error) {
 	first := p.in.period.first - maxZoneShift
 	last := p.in.period.last + maxZoneShift
 	base := p.tx.Base()
@@ -77,7 +91,7 @@ func (p *planner) postedNearPeriod(ctx context.Context, untimed *rowHasher) (pos
 		case p.paired.has(row.ref):
 			posted.paired++
 		default:
-			hash := untimed.hash(row.Row)
+			hash := untimed(row.Row)
 			posted.times[hash] = append(posted.times[hash], at)
 			posted.unpaired++
 		}
