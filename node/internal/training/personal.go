@@ -77,8 +77,12 @@ func (c *StrategyState) savePersonal(
 // savePart also keeps the part's content from before the round, in case the round is repeated.
 func (c *StrategyState) savePart(p statePart, job string, round uint64, after []byte) error {
 	before, err := c.loadPart(p, job, round)
-	if err != nil || len(before)+len(after) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(before)+len(after) == 0 { // the files may hold an earlier round's or attempt's content
+		return errors.Join(shred.File(c.file(p.file(job)).Path),
+			shred.File(c.file(p.previousFile(job)).Path))
 	}
 	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
 	if err := c.write(p.previousFile(job), previous); err != nil {

@@ -1,6 +1,7 @@
 package training
 
 import (
+	"bytes"
 	"testing"
 
 	"choir.example/node/internal/fedtest"
@@ -46,4 +47,20 @@ func checkEmptiesTaskState(t *testing.T, drop func(*StrategyState) (func(), erro
 	c.BeginTask()
 	save(4, "D", "d")
 	check(5, "Dd")
+}
+
+// Version 6 stored a Flower client's state with the personal tensors, where no erasure reaches it.
+func TestNoCopyOfAMovedStateRemains(t *testing.T) {
+	c := fedtest.Must(OpenStrategyState(t.TempDir(), fedtest.Box(t, t.TempDir())))
+	const state = "rows"
+	for round, erasable := range []int{0, len(state), len(state)} {
+		if err := c.savePersonal("job", uint64(round+1), []byte(state), erasable, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{personalPart.file("job"), personalPart.previousFile("job")} {
+		if bytes.Contains(fedtest.Must(c.read(name)), []byte(state)) {
+			t.Errorf("%s still holds the state", name)
+		}
+	}
 }
