@@ -179,6 +179,25 @@ func TestEmptiedCategoriesAreRefused(t *testing.T) {
 	}
 }
 
+func TestUnlistedCategoriesAreNotEmpty(t *testing.T) {
+	f := &till{forgetful: newForgetful(t)}
+	_, err := f.SetSchema("t", nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"y",
+		"columns":[{"name":"order","kind":"key","key":true},{"name":"y","kind":"boolean"},
+		{"name":"pay","kind":"category","categories":["card","cash"],"open":true}]}`))
+	f.ok(err)
+	file := func(first int, values ...string) string {
+		text := "order,y,pay"
+		for i := range 100 {
+			text += fmt.Sprintf("\no%d,%d,%s", first+i, i%2, values[i%len(values)])
+		}
+		return text
+	}
+	f.passes(file(0, "card", "cash"), false)
+	f.refuses(file(100, ""), "all values are empty")
+	_, err = f.take(file(100, "voucher"), false)
+	f.ok(err)
+}
+
 func TestFirstFileFarBelowItsRangeWarns(t *testing.T) {
 	f := newKeyedTill(t)
 	done, err := f.take(orderHeader+f.orders(0, 100, .01), false)

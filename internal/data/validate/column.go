@@ -22,7 +22,7 @@ type Column struct {
 	dates     bool // the numbers are computed from dates, so their unit cannot be wrong
 
 	categorical bool // see IsCategorical
-	categories  int  // number of rows in which a categorical column has a value
+	hasCategory bool // a categorical column has a value in some row
 }
 
 // newColumns returns a Column for each column of a schema. Call it before a file widens any range.
@@ -59,12 +59,16 @@ func (c *Column) Number(line int, x float64) {
 // category records a parsed value of a categorical column. NaN means a missing value.
 func (c *Column) category(line int, x float64) {
 	if !math.IsNaN(x) {
-		c.categories++
+		c.hasCategory = true
 		return
 	}
 	c.missing++
 	c.firstLine = cmp.Or(c.firstLine, line)
 }
+
+// Unlisted records that the column has a category that is stored as missing, because the schema
+// does not list it.
+func (c *Column) Unlisted() { c.hasCategory = true }
 
 // Amount records the raw text of a number, including any currency or per cent sign. Call Number
 // afterwards.

@@ -14,7 +14,7 @@ func (f fillRate) isEmpty() bool { return f.rows >= 5 && f.filled == 0 }
 // Otherwise it returns nil. `open` is the number of rows that have no label yet. Such rows are not
 // counted, because they may legitimately lack other values too.
 func (p *History) checkEmptied(c *Column, open int) *Warning {
-	if c.magnitudes.n+c.categories > 0 || c.magnitudes.zeros+c.missing-open < minHistory ||
+	if c.magnitudes.n > 0 || c.hasCategory || c.magnitudes.zeros+c.missing-open < minHistory ||
 		p.wasEmpty || p.currentFill.isEmpty() {
 		return nil
 	}

@@ -30,6 +30,11 @@ func (f *rowReader) validateFile() (err error) {
 			f.table.ReportRounded(field, w.Column(k))
 		}
 	}
+	for k, counts := range f.fields.openCounts {
+		if unlisted := counts[1]; unlisted > 0 {
+			w.Column(k).Unlisted()
+		}
+	}
 	all = append(w.Check(all), f.fields.times.swapWarnings()...)
 	all = append(all, f.fields.times.abbreviations.warnings...)
 	all = append(all, f.checkDepth()...)
