@@ -983,10 +983,10 @@ class _Tensors:
 
     def _refuse_copy(self, returned):
         """Raises if the loop has returned weights that the model lacks, because they would be lost."""
-        if hasattr(returned, "state_dict"):
-            returned = returned.state_dict()
-        elif hasattr(returned, "get_weights"):
+        if hasattr(returned, "get_weights"):  # first, because Keras on PyTorch has both
             returned = returned.get_weights()
+        elif hasattr(returned, "state_dict"):
+            returned = returned.state_dict()
         if not isinstance(returned, (dict, list, tuple)) and not getattr(returned, "shape", ()):
             return
         tensors = self.tensors()

@@ -48,6 +48,9 @@ def train(model, rows, task):
     own = {"w": model["w"].copy() if hasattr(model["w"], "copy") else list(model["w"])}
     other = copy.deepcopy(own)
     other["w"][1] = 7
+    class KerasOnTorch:
+        def state_dict(self): return {"_torch_params.w": other["w"]}
+        def get_weights(self): return [other["w"]]
     return eval(task.job)
 choir.serve({"w": [1, 2]})`)
 		p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
@@ -55,6 +58,7 @@ choir.serve({"w": [1, 2]})`)
 			"other": true, "other, 3": true, "[other['w']]": true, "[other['w']], 3, {}": true,
 			"own": false, "[own['w']], 3": false, "model": false, "0.5": false, "None": false,
 			"{'loss': 0.5}": false, "[0.5, 0.4, 0.3]": false, "'done'": false,
+			"KerasOnTorch()": true,
 		} {
 			_, _, err := trained(t.Context(), p, m, result, fedavg.LocalConfig{Epochs: 1, Batch: 2})
 			if (err != nil) != isRefused || err != nil && !strings.Contains(err.Error(), "in place") {
