@@ -128,7 +128,7 @@ func compile(s *site, source string) string {
 	s.t.Helper()
 	dir := tier.Input(s.t, "LIBRARY")
 	program := s.path(filepath.Base(source) + ".out")
-	if out, err := exec.Command("gcc", "-std=c11", "-Wall", "-Wextra", "-pedantic", "-Werror",
+	if out, err := exec.Command("gcc", "-std=c23", "-Wall", "-Wextra", "-pedantic", "-Werror",
 		"-pthread", "-I../cmd/libchoir", source, "-L"+dir, "-lchoir", "-Wl,-rpath,"+dir,
 		"-o", program).CombinedOutput(); err != nil {
 		s.t.Fatalf("compile %s: %v\n%s", source, err, out)

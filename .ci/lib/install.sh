@@ -71,18 +71,14 @@ install_postgres() (
   echo 'create_main_cluster = false' >>"$settings" && apt_install postgresql
 )
 
-ruff=0.16.9 mypy=1.20.0
+ruff=0.17.9 mypy=2.5.0
 linters_dir() { echo "$cache/python/ruff-$ruff-mypy-$mypy"; }
 
-# install_linters installs the pinned ruff and mypy: from conda-forge where there is micromamba,
-# otherwise from PyPI.
+# install_linters installs the pinned ruff and mypy.
 install_linters() {
   local dir
   dir=$(linters_dir)
   PATH=$dir/bin:$PATH
   [[ $(ruff --version) = "ruff $ruff" && $(mypy --version) = "mypy $mypy "* ]] 2>/dev/null && return
-  have micromamba &&
-    micromamba create -q -y -p "$dir" --override-channels -c conda-forge ruff=$ruff mypy=$mypy &&
-    return
   make_venv "$dir" && "$dir/bin/pip" install -q "ruff==$ruff" "mypy==$mypy"
 }

@@ -3,6 +3,7 @@
 # The sections of .ci/requirements.txt. A variable may name a Python that already has a section's
 # libraries. Only the stages python, graphs, encoders and language use it.
 environments=(libraries flower oldest-flower mlflow)
+python=python$(<.python-version) # onnxruntime and h5py have no build for a later one
 given_libraries=${CHOIR_PYTHON:-}
 unset CHOIR_PYTHON
 
@@ -19,7 +20,7 @@ python_of() { given_python "$1" | grep . || echo "$(environment_dir "$1")/bin/py
 
 # environment_dir ENVIRONMENT prints a directory that changes with the pins and with Python.
 environment_dir() {
-  echo "$cache/python/$1-$({ pins "$1" && python3 -VV; } | git hash-object --stdin | cut -c1-12)"
+  echo "$cache/python/$1-$({ pins "$1" && "$python" -VV; } | git hash-object --stdin | cut -c1-12)"
 }
 
 # pins ENVIRONMENT prints its section, and main_pins the part above its dependencies.
@@ -28,9 +29,8 @@ main_pins() { pins "$1" | sed '/^# dependencies/,$d'; }
 
 # make_venv DIRECTORY makes an environment that has pip.
 make_venv() {
-  need python3 || return 1
-  python3 -m venv --clear "$1" ||
-    { apt_install python3-venv && /usr/bin/python3 -m venv --clear "$1"; }
+  have "$python" || { echo "install $python with its module venv" && return 1; }
+  "$python" -m venv --clear "$1"
 }
 
 # pip_into DIRECTORY ARGUMENT... makes an environment and installs into it. Python compiles only

@@ -498,7 +498,7 @@ def _first_arguments():
     """Returns the arguments with which Python started. The script may have changed sys.argv already."""
     spec = getattr(sys.modules["__main__"], "__spec__", None)
     name = spec.name.removesuffix(".__main__") if spec else "".join(sys.argv[:1])
-    words = getattr(sys, "orig_argv", [])  # from Python 3.10
+    words = sys.orig_argv
     if name in words and not name.startswith("-"):
         return words[words.index(name) + 1:]
     return sys.argv[1:]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 import sys
+import tomllib
 import time
 from pathlib import Path
 from typing import Any, Callable
@@ -48,10 +49,6 @@ class Settings(dict[str, Any]):
 
 def app_config() -> dict[str, Any]:
     """Returns [tool.flwr.app.config] of the nearest pyproject.toml, from the script's folder up."""
-    if sys.version_info >= (3, 11):
-        import tomllib
-    else:
-        import tomli as tomllib  # Flower depends on it
     for folder in Path(sys.argv[0]).resolve().parents:
         if (folder / "pyproject.toml").is_file():
             table = tomllib.loads((folder / "pyproject.toml").read_text("utf-8"))

@@ -15,8 +15,6 @@ def installed(script: str) -> tuple[str, str] | None:
     if sys.argv[0] != "-m":
         path = os.path.realpath(sys.argv[0])
         return (sys.argv[0], os.path.dirname(path)) if path.endswith("/" + script) else None
-    if not hasattr(sys, "orig_argv"):  # before Python 3.10
-        return None
     name = sys.orig_argv[-len(sys.argv)].replace(".", "/")
     if script not in (name + ".py", name + "/__main__.py"):
         return None
