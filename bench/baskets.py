@@ -8,8 +8,6 @@ known customer's first later basket is the target, without items that nobody had
 use the pooled rows. "±" is the standard error of the difference from choir.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 import os
@@ -147,7 +145,7 @@ def main() -> None:
     def report(name: str, whole: np.ndarray, new: np.ndarray) -> None:
         results = [ndcg(whole, targets), ndcg(new, targets & ~owned)]
         first.extend(results)
-        cells = (f"{r.mean():.3f} ± {(r - f).std() / len(r) ** 0.5:.3f}" for r, f in zip(results, first))
+        cells = (f"{r.mean():.3f} ± {(r - f).std() / len(r) ** 0.5:.3f}" for r, f in zip(results, first, strict=False))
         print(f"{name:28}", *cells, sep="   ", flush=True)
 
     def coded(names: pd.DataFrame) -> np.ndarray:
@@ -157,7 +155,7 @@ def main() -> None:
     report("choir", *map(coded, serve(args, shops, customers[users])))
     if args.alone:
         each = [serve(args, [shop], customers[users]) for shop in shops]
-        report("choir, each node alone", *(coded(pd.concat(parts)) for parts in zip(*each)))
+        report("choir, each node alone", *(coded(pd.concat(parts)) for parts in zip(*each, strict=False)))
     for name, scores in baselines(bought, users):
         report(name, top(scores), top(np.where(owned, -np.inf, scores)))
 

@@ -7,8 +7,6 @@ on one thread, from a ready array. Both are CPU time, the least of three runs. T
 times as fast.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import resource
@@ -33,7 +31,7 @@ def write_sample(folder: Path, booster: Any, rows: Any) -> None:
     (folder / "timed.json").write_text(json.dumps({
         "file": booster.save_raw("json").decode(),
         "schema": {"name": "m", "unit": "row", "label": "y", "columns": [*columns, {"name": "y", "kind": "boolean"}]},
-        "rows": [dict(zip(names, row)) for row in rows.tolist()],
+        "rows": [dict(zip(names, row, strict=False)) for row in rows.tolist()],
         "answers": booster.inplace_predict(rows).reshape(-1, 1).tolist(),
     }))
 

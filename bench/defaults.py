@@ -241,7 +241,7 @@ def main() -> int:
             line += f" ({'keeps' if kept else 'MISSES'} {t.bound}); seeds "
             line += ", ".join(
                 f"{v:.4f} in round {r['released_round']} of {r['rounds']}"
-                for v, r in zip(values, results)
+                for v, r in zip(values, results, strict=False)
             )
         line += f"; served {np.mean([r['figures']['served_' + t.figure] for r in results]):.4f}"
         line += f"; upload {np.mean([r['bytes_up'] for r in results]) / 1e6:.2f} MB"

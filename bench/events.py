@@ -8,8 +8,6 @@ earlier events are posted to its node, which is then asked by session. The basel
 "±" is the standard error of the difference from choir.
 """
 
-from __future__ import annotations
-
 import argparse
 import csv
 import gzip
@@ -227,13 +225,13 @@ def main() -> None:
     results: defaultdict[str, Gains] = defaultdict(lambda: defaultdict(list))
     reranking: Gains = defaultdict(list)
     with federation(args, shops) as nodes:
-        for node, some in zip(nodes, own_tests):
+        for node, some in zip(nodes, own_tests, strict=False):
             for c in some:
                 record(results["choir"], c, node.rank)
                 shelf = [i for i, _ in views.most_common() if args.shelf and i.startswith(c.target[ITEM][: args.shelf])]
                 if shelf and not c.purchase:
                     record_reranking(reranking, c, node, shelf)
-    for shop, some in zip(shops, own_tests if args.alone else []):
+    for shop, some in zip(shops, own_tests if args.alone else [], strict=False):
         with federation(args, [shop]) as (node,):
             for c in some:
                 record(results["choir, each node alone"], c, node.rank)
@@ -246,7 +244,7 @@ def main() -> None:
     for name, gains in results.items():
         print(f"{name:26}", end="")
         for part, first in results["choir"].items():
-            error = statistics.pstdev(a - b for a, b in zip(gains[part], first)) / len(first) ** 0.5
+            error = statistics.pstdev(a - b for a, b in zip(gains[part], first, strict=False)) / len(first) ** 0.5
             print(f"   {statistics.fmean(gains[part]):.3f} ± {error:.3f}", end="")
         print()
     for name, values in sorted(reranking.items()):

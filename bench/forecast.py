@@ -8,8 +8,6 @@ For each forecast date, choir try and choir up see only the earlier rows. Every 
 then is scored, and one that choir leaves out counts as a forecast of 0. Further flags go to choir try.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 

@@ -8,8 +8,6 @@ choir try and choir up see only the rows from before the test period. Each node 
 at a time from raw rows, and receives only what would have been known. The job does not run again.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 import json

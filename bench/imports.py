@@ -9,8 +9,6 @@ better than chance. The exit code is 1 if any is silent, or if more than a tenth
 Needs pandas, scikit-learn, xgboost, lightgbm, skl2onnx and onnxmltools.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os
@@ -278,7 +276,7 @@ def main(choir: str, count: int = 500, first: int = 0) -> int:
         c = draw(seed)
         c.pick(pipeline, pipeline, pipeline, on_array, booster, booster)(c)
         write_files(choir, c)
-        for way, flags in zip(tallies, (["--answers", "answers.npy"], [])):
+        for way, flags in zip(tallies, (["--answers", "answers.npy"], []), strict=False):
             how, said = verdict(choir, c, *flags)
             tallies[way][how] += 1
             if said:

@@ -7,8 +7,6 @@ Both federations run real nodes without settings. Each fold withholds a fifth of
 commands, and each party's node scores its own withheld rows. The result is the parties' mean AUC.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import io

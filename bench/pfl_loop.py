@@ -1,7 +1,5 @@
 """Runs the workload of strategy.py in pfl-research, and prints the seconds per round and the test accuracy."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

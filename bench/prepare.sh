@@ -8,7 +8,7 @@ python_for() {
   local venv
   venv=$(build_dir "$1")/venv
   if ! cmp -s "$1/requirements.txt" "$venv/installed.txt"; then
-    python3 -m venv --clear "$venv" || exit 2
+    "python$(<"$1/../../.python-version")" -m venv --clear "$venv" || exit 2
     "$venv/bin/pip" install -q --disable-pip-version-check -r "$1/requirements.txt" >&2 || exit 2
     cp "$1/requirements.txt" "$venv/installed.txt"
   fi

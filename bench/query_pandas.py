@@ -7,8 +7,6 @@ sums must be equal, means equal as floats, and quantiles within 1 % of rank. It 
 numpy and pandas.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -8,8 +8,6 @@ smooth each item's seasonally adjusted sales with statsforecast. The textbook ad
 method's one-day errors, times the root of the number of days.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 from statistics import NormalDist

@@ -8,8 +8,6 @@ evaluation: pfl's clock starts after the warm-up rounds, and choir's time is tha
 with only those rounds. pfl runs in several configurations, and the fastest counts.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

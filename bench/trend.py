@@ -7,8 +7,6 @@ Every model is retrained each period. The best window is chosen afterwards, on t
 Further arguments are passed to choir simulate replay.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 

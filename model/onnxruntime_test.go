@@ -116,7 +116,7 @@ var installONNX = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(cache, "choir", "onnxruntime-node-1.30.0")
+	dir := filepath.Join(cache, "choir", "onnxruntime-node-1.31.1")
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}

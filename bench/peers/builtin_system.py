@@ -1,7 +1,5 @@
 """choir without Python: the nodes store the images of apps/learning.py, and train its network."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The cases, their goals, and the words that choose among them."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass

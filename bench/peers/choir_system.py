@@ -1,7 +1,5 @@
 """choir with its defaults, except that cases without learning send float32, as the peers do."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the chosen trials in turns, and prints their results. Start it with bench/peers/run."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

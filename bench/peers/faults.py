@@ -1,7 +1,5 @@
 """Kills the server or a client in round 2 of 3, and watches the job."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

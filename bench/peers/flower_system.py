@@ -1,7 +1,5 @@
 """Three set-ups of Flower."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

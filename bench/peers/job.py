@@ -1,7 +1,5 @@
 """Measures a whole job that learns, from its submission until a client has the last model."""
 
-from __future__ import annotations
-
 import subprocess
 
 from builtin_system import BuiltIn

@@ -1,7 +1,5 @@
 """Measures the memory, bytes and CPU time of a trial's processes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """NVFlare, provisioned with mutual TLS. apps/nvflare_job.py has the settings of its job."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

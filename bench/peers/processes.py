@@ -1,7 +1,5 @@
 """The processes of a trial. Its namespace holds no others."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Prints the setting, the tables and the goals."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """Measures the rounds of a running job."""
 
-from __future__ import annotations
-
 import statistics
 import time
 

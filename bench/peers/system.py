@@ -1,7 +1,5 @@
 """What all systems share: a server and clients as separate processes, in the current directory."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

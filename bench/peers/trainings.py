@@ -1,7 +1,5 @@
 """Follows the log that apps/work.py writes. It times the rounds of all systems in the same way."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from pathlib import Path
 

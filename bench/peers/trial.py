@@ -3,8 +3,6 @@
 compare.py starts it in an empty directory, as the first process of new namespaces.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Times the chosen sections, and prints a Markdown table. Start it with bench/wide/run."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Runs choir and its peers, and measures their CPU time."""
 
-from __future__ import annotations
-
 import json
 import os
 import resource

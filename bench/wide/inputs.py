@@ -1,7 +1,5 @@
 """Generates the input files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -3,8 +3,6 @@
 It prints its CPU seconds and a note as JSON. The seconds omit the start of Python and its imports.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

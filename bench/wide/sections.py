@@ -1,7 +1,5 @@
 """The comparisons. Each section prepares its inputs, and yields what to time."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Generator
@@ -44,7 +42,7 @@ class Comparison(NamedTuple):
     goal: float | None  # the highest ratio on large inputs
 
 
-Comparisons = Generator[Comparison, None, None]
+Comparisons = Generator[Comparison]
 
 
 def draft(file: str) -> Cost:

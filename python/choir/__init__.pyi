@@ -4,15 +4,13 @@ import socket
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
-from typing_extensions import TypeAlias
-
 from ._simulate import SimulationError as SimulationError
 from ._simulate import simulate as simulate
 from ._strategy import Server as Server
 from ._strategy import Update as Update
 from ._strategy import serve_strategy as serve_strategy
 
-_Settings: TypeAlias = dict[str, Any]  # strings, numbers and booleans
+type _Settings = dict[str, Any]  # strings, numbers and booleans
 _Train = TypeVar("_Train", bound=Callable[[Any, Any, Task], object])
 _Predict = TypeVar("_Predict", bound=Callable[[Any, Any], object])
 _Evaluate = TypeVar("_Evaluate", bound=Callable[[Any, Task], tuple[int, int | None, float]])
@@ -21,11 +19,11 @@ _Generate = TypeVar("_Generate", bound=Callable[[Any, Any, Task], Iterable[str] 
 
 PROTOCOL: int
 
-def trainer(function: _Train) -> _Train: ...
-def predictor(function: _Predict) -> _Predict: ...
-def evaluator(function: _Evaluate) -> _Evaluate: ...
-def scorer(function: _Score) -> _Score: ...
-def generator(function: _Generate) -> _Generate: ...
+def trainer[Train: Callable[[Any, Any, Task], object]](function: _Train) -> _Train: ...
+def predictor[Predict: Callable[[Any, Any], object]](function: _Predict) -> _Predict: ...
+def evaluator[Evaluate: Callable[[Any, Task], tuple[int, int | None, float]]](function: _Evaluate) -> _Evaluate: ...
+def scorer[Score: Callable[[Any, Any, list[str]], tuple[Any, Any]]](function: _Score) -> _Score: ...
+def generator[Generate: Callable[[Any, Any, Task], Iterable[str] | None]](function: _Generate) -> _Generate: ...
 def serve(model: object = None, example: object = None, *, start: object = None, freeze: bool = True) -> None: ...
 def launch(script: str) -> None: ...
 
@@ -81,8 +79,8 @@ class Rows:
 
 # The rest is for the package's own modules.
 
-_Arrays: TypeAlias = dict[str, Any]
-_Measured: TypeAlias = tuple[int, float | None, float]
+type _Arrays = dict[str, Any]
+type _Measured = tuple[int, float | None, float]
 
 _given: dict[str, Callable[..., Any]]
 _NO_START: str

@@ -1,7 +1,5 @@
 """The loss of replies, and their generation, through a language model's chat template."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -67,7 +65,7 @@ class Chat:
 
     def backward(self, model: Any, prompts: list[str], replies: list[str]) -> None:
         """Adds the gradient of the batch's mean loss per reply token."""
-        examples = list(map(self._example, prompts, replies))
+        examples = list(map(self._example, prompts, replies, strict=False))
         total = sum(example.scored for example in examples)
         for rows in _micro_batches(model, examples):
             (_token_losses(model, [examples[i] for i in rows]).sum() / total).backward()
@@ -76,11 +74,11 @@ class Chat:
         self, model: Any, prompts: list[str], replies: list[str]
     ) -> tuple[list[float], list[int]]:
         """Returns each reply's loss sum in nats, and its number of tokens."""
-        examples = list(map(self._example, prompts, replies))
+        examples = list(map(self._example, prompts, replies, strict=False))
         sums, counts = [0.0] * len(examples), [example.scored for example in examples]
         for rows in _micro_batches(model, examples):
             losses = _token_losses(model, [examples[i] for i in rows])
-            for i, part in zip(rows, losses.split([counts[i] for i in rows])):
+            for i, part in zip(rows, losses.split([counts[i] for i in rows]), strict=False):
                 sums[i] = part.sum().item()
         return sums, counts
 
@@ -157,7 +155,7 @@ def _token_losses(model: Any, examples: list[_Example]) -> Any:
     # Padding on the right needs no attention mask, because no token attends to later ones.
     tokens = torch.tensor([e.tokens + [0] * (width - len(e.tokens)) for e in examples])
     predicts = torch.zeros_like(tokens, dtype=torch.bool)  # positions before a reply token
-    for row, example in zip(predicts, examples):
+    for row, example in zip(predicts, examples, strict=False):
         end = len(example.tokens) - 1
         row[end - example.scored:end] = True
     tokens, predicts = tokens.to(model.device), predicts.to(model.device)

@@ -1,14 +1,13 @@
 """Flower's ClientApp, client_fn and Client as trainers. choir takes the place of the ServerApp."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import sys
-import tomllib
 import time
+import tomllib
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
 from flwr import common
 from flwr.client import Client
@@ -202,7 +201,7 @@ class App(WithContext):
 
     def load(self, file: _File, task: Task) -> None:
         first = self.first or _arrays_in(file)
-        self.model = dict(zip(first, _listed(file, first)))
+        self.model = dict(zip(first, _listed(file, first), strict=False))
 
     def send(self, kind: str, config: ConfigRecord, task: Task) -> tuple[RecordDict, int]:
         """Returns the app's reply and its number of examples, and gives the task its metrics."""
@@ -226,7 +225,7 @@ class App(WithContext):
             raise ValueError(f"the train reply has {len(records)} ArrayRecords; expected 1")
         arrays = {name: array.numpy() for name, array in records[0].items()}
         if list(arrays) == [str(i) for i in range(len(self.model))]:  # a list, in the order that it came in
-            arrays = dict(zip(self.model, arrays.values()))
+            arrays = dict(zip(self.model, arrays.values(), strict=False))
         self.model, task.corrected = arrays, config.mu_read and not task.shift
         self.keep_state()
         return examples

@@ -1,12 +1,11 @@
 """Saves a Flower strategy's attributes in checkpoints, and restores them in a new process."""
 
-from __future__ import annotations
-
 import io
 import pickle
 import threading
+from collections.abc import Callable
 from types import FunctionType, ModuleType
-from typing import Any, Callable
+from typing import Any
 
 LOCKS = (type(threading.Lock()), type(threading.RLock()))
 

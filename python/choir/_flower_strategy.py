@@ -1,7 +1,5 @@
 """Flower's strategies as external strategies. choir takes the place of Server.fit and Strategy.start."""
 
-from __future__ import annotations
-
 import inspect
 import sys
 import warnings
@@ -179,7 +177,7 @@ class Adapter(ABC):
         if len(tensors) != len(expected):
             raise ValueError(f"{what} has {len(tensors)} arrays; expected {len(expected)}: {shapes}")
         if list(tensors) == [str(i) for i in range(len(tensors))]:
-            tensors = dict(zip(expected, tensors.values()))
+            tensors = dict(zip(expected, tensors.values(), strict=False))
         for name, values in tensors.items():
             if values.shape != shapes.get(name):
                 raise ValueError(f"{what} has tensor {name} with shape {values.shape}; expected {shapes}")

@@ -1,7 +1,5 @@
 """The trainer behind choir.language: a base that the owner chose, with the adapter of a job."""
 
-from __future__ import annotations
-
 import os
 import re
 import warnings
@@ -131,7 +129,7 @@ class LanguageTrainer(_Peft):
         if len(columns) < len(parts) and not self._warned:
             self._warned = True
             warnings.warn("choir.language ignores all inputs except kept texts", stacklevel=1)
-        return ["\n\n".join(filter(None, texts)) for texts in zip(*columns)]
+        return ["\n\n".join(filter(None, texts)) for texts in zip(*columns, strict=False)]
 
 
 def _fetch(name: str) -> str:

@@ -1,7 +1,5 @@
 """Runs `choir simulate sweep` from Python, and reads its CSV files as records."""
 
-from __future__ import annotations
-
 import contextlib
 import csv
 import json

@@ -3,8 +3,6 @@
 Both are dense layers, and their tensors have PyTorch's layout, so nodes serve them without Python.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys
@@ -57,9 +55,9 @@ class Estimator(_Tensors):
         """Returns views of the estimator's arrays."""
         m = self.model
         weights = [w.T for w in m.coefs_] if self.perceptron else [np.atleast_2d(m.coef_)]
-        layers = zip(weights, m.intercepts_ if self.perceptron else [m.intercept_])
+        layers = zip(weights, m.intercepts_ if self.perceptron else [m.intercept_], strict=False)
         return {f"dense{i}.{name}": values for i, layer in enumerate(layers, 1)
-                for name, values in zip(("weight", "bias"), layer)}
+                for name, values in zip(("weight", "bias"), layer, strict=False)}
 
     def describe(self, example: object) -> dict[str, Any] | None:
         if "predict" in _given:

@@ -1,7 +1,5 @@
 """The server side of a simulation: choir.serve_strategy. See docs/how-to/strategy.md."""
 
-from __future__ import annotations
-
 import functools
 import json
 import math
@@ -15,8 +13,8 @@ import threading
 import traceback
 import warnings
 import weakref
-from collections.abc import Iterable, Mapping
-from typing import Any, Callable, Optional
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
 
 import numpy as np
 
@@ -78,7 +76,7 @@ class Update:
 
 Aggregate = Callable[[Arrays, list[Update], Server], Mapping[str, Any]]
 Select = Callable[[Arrays, Server], Iterable[int]]
-Start = Callable[[Arrays, Server], Optional[Mapping[str, Any]]]
+Start = Callable[[Arrays, Server], Mapping[str, Any] | None]
 
 
 def serve_strategy(aggregate: Aggregate | object, *, select: Select | None = None, start: Start | None = None,
@@ -208,7 +206,10 @@ class _Service:
         about, views = request["args"]["updates"], self._layout.views
         if len(self._deltas) < len(about):
             self._deltas = np.memmap(request["args"]["deltas"], np.uint8, "r", shape=(len(about), len(self._model)))
-        updates = [Update(**one, delta=views(row), start=views(self._model)) for one, row in zip(about, self._deltas)]
+        updates = [
+            Update(**one, delta=views(row), start=views(self._model))
+            for one, row in zip(about, self._deltas, strict=False)
+        ]
         updates.sort(key=lambda update: update.client)
         kept = weakref.WeakSet(updates)
         self._model = self._layout.encode(self._call(self._aggregate, updates))

@@ -4,8 +4,6 @@
     session.run(["probability"], feed(session, [{"pages": 14, "question": "Where is my parcel?"}]))
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import math

@@ -4,8 +4,6 @@ A column is its entry in a schema, such as {"kind": "text", "length": 64, "bucke
 A character that is newer than this Python's or choir's Unicode tables may give other numbers.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import unicodedata
@@ -74,7 +72,7 @@ def _grams(words: list[str], most_words: int, most_characters: int) -> Iterator[
 
 def _words(text: str) -> list[str]:
     words = [""]
-    for c, following in zip(text, text[1:] + " "):
+    for c, following in zip(text, text[1:] + " ", strict=False):
         lower = c.lower()[0]  # İ alone lowers to two characters
         if c == "\ufffd":
             words.append("")

@@ -11,8 +11,6 @@ Then name the same base in each node's configuration. The job supplies the adapt
 The job's label must be a kept text. The row's other kept texts form the prompt.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import os

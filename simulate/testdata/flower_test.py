@@ -36,7 +36,7 @@ OTHER = [a + 0.25 if a.ndim else a for a in START.values()]
 
 
 def record(arrays):
-    return ArrayRecord({name: Array(np.asarray(a)) for name, a in zip(START, arrays)})
+    return ArrayRecord({name: Array(np.asarray(a)) for name, a in zip(START, arrays, strict=False)})
 
 
 class Client(NumPyClient):
@@ -159,7 +159,7 @@ def in_adapter(make, lost=(), frozen=(), **options):
         aggregate, select, _ = adapt(make(), **options)
         for index, config in select(model, run).items():
             arrays, count, metrics = Client(index).fit(list({**START, **model}.values()), config)
-            delta = {name: a - model[name] for name, a in zip(START, arrays) if name in model}
+            delta = {name: a - model[name] for name, a in zip(START, arrays, strict=False) if name in model}
             updates.append(Update(index, count, metrics, delta, model))
         model = aggregate(model, [update for update in updates if update.client not in lost], run)
     return run.metrics

@@ -1,7 +1,5 @@
 """Replaces work.py in whole jobs: each client trains McMahan's 2NN on its own Fashion-MNIST images."""
 
-from __future__ import annotations
-
 import functools
 import gzip
 import os

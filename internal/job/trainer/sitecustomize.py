@@ -3,8 +3,6 @@
 A node puts this file on PYTHONPATH when it needs a saved copy of the script in CHOIR_SCRIPT.
 """
 
-from __future__ import annotations
-
 import importlib
 import os
 import sys

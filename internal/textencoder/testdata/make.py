@@ -3,8 +3,6 @@
 Run it in this directory, with the libraries of .ci/requirements.txt.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import struct

@@ -4,8 +4,6 @@
     published.py FILE       writes the answers that TestPublishedEncoders reads
 """
 
-from __future__ import annotations
-
 import json
 import random
 import sys

@@ -64,7 +64,7 @@ def save(name: str, value: object) -> None:
 
 def write(name: str, columns: dict[str, list]) -> None:
     with open(name + ".csv", "w", newline="") as f:
-        rows = list(zip(*columns.values()))[:ROWS]
+        rows = list(zip(*columns.values(), strict=False))[:ROWS]
         csv.writer(f, lineterminator="\n").writerows([list(columns), *rows])
 
 

@@ -4,8 +4,6 @@ Importing transformers takes seconds, so this process forks for each command. It
 per line, as a JSON list, and answers each with a line of JSON.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -61,7 +59,7 @@ def reference(folder: str, *texts: str) -> list[dict[str, Any]]:
     """Returns what peft computes with an exported adapter, for pairs of question and reply."""
     tokeniser = transformers.AutoTokenizer.from_pretrained("base")
     net, results = peft.PeftModel.from_pretrained(load("base"), folder), []
-    for question, reply in zip(texts[::2], texts[1::2]):
+    for question, reply in zip(texts[::2], texts[1::2], strict=False):
         prompt = tokeniser.encode(
             f"<|im_start|>user\n{question}<|im_end|>\n<|im_start|>assistant\n")
         answer = tokeniser.encode(reply + "<|im_end|>")

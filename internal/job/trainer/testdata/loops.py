@@ -1,7 +1,5 @@
 """PyTorch loops for correction_test.go. The job's name is the call to make. Each gradient is 1."""
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import socket
@@ -194,7 +192,7 @@ def manual(parts: int = 1, discard: bool = False) -> None:
 def functional(parts: int = 1) -> None:
     for _ in range(2):
         each = [torch.autograd.grad(loss() / parts, list(net.parameters())) for _ in range(parts)]
-        for p, *gradients in zip(net.parameters(), *each):
+        for p, *gradients in zip(net.parameters(), *each, strict=False):
             p.data -= RATE * sum(gradients)
 
 
@@ -238,7 +236,7 @@ def manual_correction(first: bool) -> None:
         corrections = [task.correction(name, p.detach()) for name, p in net.named_parameters()]
         if first:
             closure()
-        for p, correction in zip(net.parameters(), corrections):
+        for p, correction in zip(net.parameters(), corrections, strict=False):
             p.data -= RATE * (p.grad + correction)
 
 

@@ -33,7 +33,7 @@ def as_network(case: Any) -> tuple[onnx.ModelProto, np.ndarray]:
     """Returns the test's graph for one row or image, and that example as choir reads it."""
     old, (x, *others) = case.model.graph, case.data_sets[0][0]
     image = x.ndim == 4 and x.shape[0] == 1 and x.shape[1] <= x.shape[3]
-    constants = {v.name: np.asarray(c) for v, c in zip(old.input[1:], others)}
+    constants = {v.name: np.asarray(c) for v, c in zip(old.input[1:], others, strict=False)}
     constants |= {"t.in": np.array(x.shape, "int64"), "t.out": np.array([1, -1]), "t.factor": np.array(FACTOR, "f")}
     nodes = [
         helper.make_node("Reshape", ["t.x", "t.in"], [old.input[0].name]),

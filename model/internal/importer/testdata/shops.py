@@ -23,7 +23,7 @@ IDS, FIELDS, NUMBERS, DIM, ROWS = 6, 4, 2, 3, 8
 class Shop(nn.Module):
     """Has the parts of all models. An export keeps those that its function uses."""
 
-    def __init__(self, compute: Callable[["Shop", Tensor, Tensor], Any]) -> None:
+    def __init__(self, compute: Callable[[Shop, Tensor, Tensor], Any]) -> None:
         super().__init__()
         self.compute = compute
         self.user, self.item = nn.Embedding(IDS, DIM), nn.Embedding(IDS, DIM)

@@ -90,7 +90,7 @@ for name, options in ("report.xlsx", {}), ("report-1904.xlsx", {"date_1904": Tru
     for row, values in enumerate(cells, 3):
         for column, (value, code) in enumerate(zip(values, [
                 'yyyy"年"m"月"d"日" h:mm', 14, "[$-409]h:mm AM/PM", "[$€-407] #,##0.00;[Red]-0.00", 9,
-                "00000", '0 "days"', "@", "General"])):
+                "00000", '0 "days"', "@", "General"], strict=False)):
             sheet.write(row, column, value, style(code))
     sheet.write_rich_string(4, 7, "very ", book.add_format({"bold": True}), "good")
     book.close()
@@ -107,7 +107,7 @@ for name, rows in {"Formula": [["id", "paid"], ["=1+1", True]],
 book.save("sheets.xlsx")
 
 # Zones that only Arrow's schema notes, older codecs, and floats of 16 bits.
-noon = pa.array([dt.datetime(2026, 3, 3, 23, tzinfo=dt.timezone.utc)])
+noon = pa.array([dt.datetime(2026, 3, 3, 23, tzinfo=dt.UTC)])
 zones = pa.table({"ids": [[1]], "tokyo": noon.cast(pa.timestamp("us", "Asia/Tokyo")), "utc": noon})
 pq.write_table(zones.append_column("offset", noon.cast(pa.timestamp("ms", "-03:30"))), "zone-pyarrow.parquet",
                write_statistics=False)
