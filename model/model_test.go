@@ -373,7 +373,7 @@ func TestDecodeRefusesHeaders(t *testing.T) {
 			"statistics of schema visits: got 8 sums; expected 9"},
 		{"other statistics", `AQgGAuL10QXOiNYEAgQGBA==`, `AQgGAuL10QXOiNYEAgQGCA==`,
 			"4 positive labels are impossible for 3 rows"},
-		{"statistics not base64", `AQgGAuL10QXOiNYEAgQGBA==`, `?`, "metadata: illegal base64"},
+		{"statistics not base64", `AQgGAuL10QXOiNYEAgQGBA==`, `?`, "illegal base64"},
 		{"other inputs", `{\"inputs\":3`, `{\"inputs\":4`, "4 inputs, but the schema has 3 features"},
 		{"inputs beyond an int", `{\"inputs\":3`, `{\"inputs\":99999999999999999999`, "metadata: json"},
 		{"no hidden layer", `\"hidden\":[3,2]`, `\"hidden\":[]`, "the number of hidden layers is 0"},

@@ -78,7 +78,8 @@ func TestLiveCardsUseEarlierRowsAndTheSharedModel(t *testing.T) {
 			c, h := g.live.Condition("y"), g.live.Record("y").Headline
 			if !slices.Equal(c.Cards[0].First, want) || c.Cards[0].OffsetRemoved != personalise ||
 				c.Values[0] != 15.5 ||
-				!strings.Contains(modelDisclosures(c, false)[1], fmt.Sprint(want)) {
+				!strings.HasSuffix(modelDisclosures(c, false)[1],
+					fmt.Sprintf(": %.3f; baselines: mean %.3f", want[0], want[1])) {
 				t.Errorf("reported %v as %q", c, modelDisclosures(c, false))
 			}
 			if math.Abs(h.Served-served) > .1 || (h.Verdict == scorecard.Better) != personalise {

@@ -30,7 +30,7 @@ func Directory(t testing.TB, files map[string]string) string {
 func Gzip(t testing.TB, text string) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	w := gzip.NewWriter(&out)
+	w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
 	if _, err := w.Write([]byte(text)); err != nil {
 		t.Fatal(err)
 	}

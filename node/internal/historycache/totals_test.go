@@ -61,7 +61,8 @@ func TestTotalsFollowTheLines(t *testing.T) {
 	corrected := strings.NewReader(file("02 10:00,dan,tea,5", "02 18:00,bob,tea,4"))
 	must(table.Import(t.Context(), corrected, store.Source{Name: "fix.csv", Replace: true}))
 	want("a correction", "[3 9 0 1 2]")
-	add("02 10:00,dan,tea,5", "02 11:00,dan,tea,-1", "02 18:00,bob,tea,4")
+	returned := file("02 10:00,dan,tea,5", "02 11:00,dan,tea,-1", "02 18:00,bob,tea,4")
+	must(table.Import(t.Context(), strings.NewReader(returned), store.Source{Replace: true}))
 	before := want("a return", "[3 8 0 1 2]")
 	must(table.Append(t.Context(), strings.NewReader(file("06 09:00,eve,tea,1")), store.Source{}, ""))
 	if want("a line of an unfinished day", "[3 8 0 1 2]") != before {

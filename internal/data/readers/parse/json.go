@@ -228,7 +228,7 @@ func (f *LineReader) asText(k int, x float64) bool {
 // text is `otherwise`.
 func jsonError(d *json.Decoder, err error, otherwise string) error {
 	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case endsEarly(err):
 		return errors.New("the JSON is truncated, or the line is empty")
 	// The decoder returns this error for a JSON number that overflows a float64.
 	case errors.As(err, new(*json.UnmarshalTypeError)):
@@ -237,6 +237,15 @@ func jsonError(d *json.Decoder, err error, otherwise string) error {
 		return fmt.Errorf("invalid JSON at byte %d: %w", d.InputOffset()+1, err)
 	}
 	return errors.New(otherwise)
+}
+
+// endsEarly reports whether a JSON decoder has reached the end of its input. Between two tokens,
+// only the text of its error says so.
+func endsEarly(err error) bool {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return syntax.Error() == "unexpected end of JSON input"
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // Members decodes a JSON object. It returns the keys in their original order, and the values by

@@ -76,7 +76,7 @@ func (a *jsonArray) next(name string) (line int, object []byte, err error) {
 		err = a.d.Decode(&text)
 	}
 	line = a.lines.at(a.d.InputOffset())
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if endsEarly(err) {
 		return line, nil, fmt.Errorf("%s:%d: the JSON array is truncated; its closing bracket is missing",
 			name, line)
 	}
