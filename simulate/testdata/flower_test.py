@@ -126,6 +126,15 @@ class LocalGrid:
         return [app(m, common.Context(1, 1, {"partition-id": m.metadata.dst_node_id}, RecordDict(), {}))
                 for m in messages if m.metadata.message_type == "train"]
 
+    def push_messages(self, messages):
+        for index, m in enumerate(messages):
+            vars(m.metadata)["_message_id"] = str(index)  # as a SuperLink would
+        self.replies = self.send_and_receive(messages, None)
+        return [reply.metadata.reply_to_message_id for reply in self.replies]
+
+    def pull_messages(self, ids):
+        return self.replies
+
 
 def in_flower(strategy, **options):
     """Returns the last round's metrics in Flower's own loop."""
