@@ -19,6 +19,7 @@ func parseRecipients(recipients []string) (to []age.Recipient, err error) {
 		return nil, fmt.Errorf("encrypt: no recipients")
 	}
 	for _, text := range recipients {
+		//lint:ignore SA1019 stored keys and the protocol use X25519
 		r, err := age.ParseX25519Recipient(text)
 		if err != nil {
 			return nil, fmt.Errorf("encrypt to %q: %w", text, err)

@@ -15,6 +15,7 @@ import (
 
 // NewStreamKey returns a random key for one stream between two processes.
 func NewStreamKey() (Lock, Unlock, error) {
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		return Lock{}, Unlock{}, err

@@ -268,6 +268,7 @@ func TestOpenFromBoundsTheHeader(t *testing.T) {
 	if got, err := OpenFrom(sealed, keys[99]); err != nil || string(got) != "x" {
 		t.Errorf("a hundred recipients: %v", err)
 	}
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	recipient, err := age.ParseX25519Recipient(recipients[0])
 	if err != nil {
 		t.Fatal(err)
@@ -358,6 +359,7 @@ func BenchmarkOpenUpdate(b *testing.B) {
 // BenchmarkAge measures age encryption plus one SHA-256, which is a lower bound for
 // BenchmarkSealUpdate and BenchmarkOpenUpdate.
 func BenchmarkAge(b *testing.B) {
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		b.Fatal(err)

@@ -18,6 +18,7 @@ type EpochKey struct {
 
 // NewEpochKey generates a key from the operating system's secure random number generator.
 func NewEpochKey(epoch uint64) (*EpochKey, error) {
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		return nil, fmt.Errorf("generate epoch key: %w", err)

@@ -336,6 +336,7 @@ func readUnseal(path string) (*age.X25519Identity, error) {
 }
 
 func makeUnseal(path string) (*age.X25519Identity, error) {
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", path, err)

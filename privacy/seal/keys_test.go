@@ -78,6 +78,7 @@ func TestOpenKeysNamesFileAndFix(t *testing.T) {
 		words []string
 	}{
 		"another unseal.key": {func(t *testing.T, dir string) {
+			//lint:ignore SA1019 stored keys and the protocol use X25519
 			id, err := age.GenerateX25519Identity()
 			if err != nil {
 				t.Fatal(err)

@@ -68,6 +68,7 @@ func (l Lock) recipients() ([]age.Recipient, error) {
 		to.SetWorkFactor(cmp.Or(l.Work, streamWorkFactor))
 		return []age.Recipient{to}, nil
 	}
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	to, err := age.ParseRecipients(strings.NewReader(strings.Join(l.Recipients, "\n")))
 	if err != nil {
 		return nil, fmt.Errorf("recipients: %w", err)

@@ -38,6 +38,7 @@ func openStream(sealed []byte, unlock Unlock) ([]byte, error) {
 
 func newIdentity(t *testing.T) *age.X25519Identity {
 	t.Helper()
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -31,6 +31,7 @@ func ways(t *testing.T) map[string]Unseal {
 
 func newUnsealIdentity(t *testing.T) *age.X25519Identity {
 	t.Helper()
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import sys
 import threading
 import unittest
 from collections import defaultdict
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from unittest.mock import patch
 
@@ -187,6 +188,14 @@ def shipped(api, name):
     return kind() if name == "FedAvgAndroid" else kind(**usual, **own.get(name, {}))
 
 
+@contextmanager
+def without_integers(options):
+    """Makes the integer tensor a float in all initial models, and yields the options with it."""
+    with patch.dict(START, layer9=np.array(7.0)), patch.dict(OLD):
+        OLD["initial_parameters"] = common.ndarrays_to_parameters(list(START.values()))
+        yield options and {**options, "initial_arrays": record(START.values())}
+
+
 def mine(base, **methods):
     return type("Mine", (base,), methods)
 
@@ -210,12 +219,10 @@ class Adapter(unittest.TestCase):
                     if name.startswith(refused):
                         self.assertRaisesRegex(ValueError, name + " is not supported", in_adapter, make)
                         continue
-                    with patch.dict(START), patch.dict(options):
-                        if api is new and name == "QFedAvg":  # it fails on integer tensors in Flower too
-                            self.assertRaises(TypeError, in_flower, make(), **options)
-                            START["layer9"] = np.array(7.0)
-                            options["initial_arrays"] = record(START.values())
-                        got, want = in_adapter(make, **options), in_flower(make(), **options)
+                    # These fail on integer tensors in Flower too.
+                    needs_floats = name.startswith("Differential") or api is new and name == "QFedAvg"
+                    with without_integers(options) if needs_floats else nullcontext(options) as given:
+                        got, want = in_adapter(make, **given), in_flower(make(), **given)
                     np.testing.assert_allclose([got[key] for key in want], list(want.values()), 1e-4, 1e-5)
 
     def test_lost_clients_are_failures(self):

@@ -40,8 +40,16 @@ func TestLocalStepsAndEmptyState(t *testing.T) {
 
 func TestAReturnedCopyOfTheWeightsIsRefused(t *testing.T) {
 	tier.Programs.Require(t)
-	for _, needs := range []string{"json", "numpy"} {
-		command, start := python.Trainer(t, t.TempDir(), needs, "import choir, copy, "+needs+`
+	checkReturnedCopies(t, "json")
+}
+
+func TestAReturnedCopyOfArraysIsRefused(t *testing.T) {
+	tier.Python.Require(t)
+	checkReturnedCopies(t, "numpy")
+}
+
+func checkReturnedCopies(t *testing.T, needs string) {
+	command, start := python.Trainer(t, t.TempDir(), needs, "import choir, copy, "+needs+`
 @choir.trainer
 def train(model, rows, task):
     model["w"][0] = 5
@@ -53,17 +61,16 @@ def train(model, rows, task):
         def get_weights(self): return [other["w"]]
     return eval(task.job)
 choir.serve({"w": [1, 2]})`)
-		p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
-		for result, isRefused := range map[string]bool{
-			"other": true, "other, 3": true, "[other['w']]": true, "[other['w']], 3, {}": true,
-			"own": false, "[own['w']], 3": false, "model": false, "0.5": false, "None": false,
-			"{'loss': 0.5}": false, "[0.5, 0.4, 0.3]": false, "'done'": false,
-			"KerasOnTorch()": true,
-		} {
-			_, _, err := trained(t.Context(), p, m, result, fedavg.LocalConfig{Epochs: 1, Batch: 2})
-			if (err != nil) != isRefused || err != nil && !strings.Contains(err.Error(), "in place") {
-				t.Errorf("with %s, return %s: %v", needs, result, err)
-			}
+	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
+	for result, isRefused := range map[string]bool{
+		"other": true, "other, 3": true, "[other['w']]": true, "[other['w']], 3, {}": true,
+		"own": false, "[own['w']], 3": false, "model": false, "0.5": false, "None": false,
+		"{'loss': 0.5}": false, "[0.5, 0.4, 0.3]": false, "'done'": false,
+		"KerasOnTorch()": true,
+	} {
+		_, _, err := trained(t.Context(), p, m, result, fedavg.LocalConfig{Epochs: 1, Batch: 2})
+		if (err != nil) != isRefused || err != nil && !strings.Contains(err.Error(), "in place") {
+			t.Errorf("with %s, return %s: %v", needs, result, err)
 		}
 	}
 }

@@ -2,6 +2,7 @@
 package python
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/exec"
@@ -11,25 +12,19 @@ import (
 )
 
 // With returns a Python interpreter that has the given comma-separated packages, or fails the test.
-// Pass "json" if only the standard library is needed. If CHOIR_PYTHON is set, only that interpreter
-// is tried. Otherwise the system Python is tried first, because Debian's Python packages are
-// installed there.
+// Pass "json" if only the standard library is needed. It is CHOIR_PYTHON, or else python3. The path
+// is the interpreter's own, because a version manager's wrapper starts slowly.
 func With(t testing.TB, names string) string {
 	t.Helper()
-	const has = "import importlib.util as u, sys; " +
+	const has = "import importlib.util as u, sys; print(sys.executable, end=''); " +
 		"sys.exit(not all(map(u.find_spec, sys.argv[1].split(','))))"
-	pythons := []string{"/usr/bin/python3", "python3"}
-	if only := os.Getenv("CHOIR_PYTHON"); only != "" {
-		pythons = []string{only}
+	python := cmp.Or(os.Getenv("CHOIR_PYTHON"), "python3")
+	path, err := exec.Command(python, "-c", has, names).Output()
+	if err != nil {
+		t.Fatalf("%s lacks the packages %s (%v); set CHOIR_PYTHON, or use .ci/run python",
+			python, names, err)
 	}
-	for _, python := range pythons {
-		if exec.Command(python, "-c", has, names).Run() == nil {
-			return python
-		}
-	}
-	t.Fatalf("none of the interpreters %q has the packages %s; set CHOIR_PYTHON, or use "+
-		".ci/run python", pythons, names)
-	return ""
+	return string(path)
 }
 
 // Example returns the contents of a file in examples/trainer.

@@ -84,6 +84,7 @@ func GrownSchema(t testing.TB) *schemas.Schema {
 // LockPair returns an age recipient and the matching identity for decryption.
 func LockPair(t *testing.T) (seal.Lock, seal.Unlock) {
 	t.Helper()
+	//lint:ignore SA1019 stored keys and the protocol use X25519
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
