@@ -77,7 +77,7 @@ type Trainer struct {
 	cache  family.Cache
 	digest uint64
 	seed   maphash.Seed
-	sum    []int64 // buffer for the vector of a boosting round
+	sum    *[]int64 // buffer for a boosting round; the pointer keeps Trainer comparable
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -85,7 +85,8 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if err := network.CheckBatch(batch); err != nil {
 		return nil, fmt.Errorf("trainer: %w", err)
 	}
-	t := &Trainer{network: network, tally: network.compiled.Tally(1, 0), seed: maphash.MakeSeed()}
+	t := &Trainer{network: network, tally: network.compiled.Tally(1, 0), seed: maphash.MakeSeed(),
+		sum: new([]int64)}
 	var err error
 	if net := network.compiled.Net; net != nil {
 		t.gradients, err = nn.NewTrainer(net, batch)
@@ -198,10 +199,11 @@ func (t *Trainer) runTallyRounds(
 			copy(params, before)
 			return Training{}, err
 		}
-		t.sum = slices.Grow(t.sum[:0], len(vector))[:len(vector)]
-		clear(t.sum)
-		kernel.AddScaled(t.sum, vector, 1)
-		t.tally.Advance(params, t.sum)
+		sum := slices.Grow((*t.sum)[:0], len(vector))[:len(vector)]
+		*t.sum = sum
+		clear(sum)
+		kernel.AddScaled(sum, vector, 1)
+		t.tally.Advance(params, sum)
 	}
 	return done, nil
 }
