@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -109,7 +110,7 @@ func (f *LineReader) members(line []byte, row schemas.Row, given []bool) error {
 	f.flat = f.flat[:0]
 	d := json.NewDecoder(bytes.NewReader(line))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return jsonError(d, err, "the line is not a JSON object")
+		return jsonError(d, line, err, "the line is not a JSON object")
 	}
 	for d.More() {
 		if err := f.member(d, line, row, given); err != nil {
@@ -117,7 +118,7 @@ func (f *LineReader) members(line []byte, row schemas.Row, given []bool) error {
 		}
 	}
 	if _, err := d.Token(); err != nil {
-		return jsonError(d, err, "the object is not closed")
+		return jsonError(d, line, err, "the object is not closed")
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("unexpected text after the object, at byte %d", d.InputOffset()+1)
@@ -130,11 +131,11 @@ func (f *LineReader) member(d *json.Decoder, line []byte, row schemas.Row, given
 	t, err := d.Token()
 	name, ok := t.(string)
 	if err != nil || !ok {
-		return jsonError(d, err, "a key is not a string")
+		return jsonError(d, line, err, "a key is not a string")
 	}
 	v, err := jsonvalue.Next(d, line)
 	if err != nil {
-		return fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(d, err, ""))
+		return fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(d, line, err, ""))
 	}
 	return f.setMember(name, v, row, given)
 }
@@ -226,9 +227,9 @@ func (f *LineReader) asText(k int, x float64) bool {
 
 // jsonError converts a JSON decoding error to an error for the user. If err is nil, the error's
 // text is `otherwise`.
-func jsonError(d *json.Decoder, err error, otherwise string) error {
+func jsonError(d *json.Decoder, text []byte, err error, otherwise string) error {
 	switch {
-	case endsEarly(err):
+	case err != nil && endsEarly(text):
 		return errors.New("the JSON is truncated, or the line is empty")
 	// The decoder returns this error for a JSON number that overflows a float64.
 	case errors.As(err, new(*json.UnmarshalTypeError)):
@@ -239,13 +240,16 @@ func jsonError(d *json.Decoder, err error, otherwise string) error {
 	return errors.New(otherwise)
 }
 
-// endsEarly reports whether a JSON decoder has reached the end of its input. Between two tokens,
-// only the text of its error says so.
-func endsEarly(err error) bool {
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return syntax.Error() == "unexpected end of JSON input"
-	}
+// endsEarly reports whether a text is the start of a JSON value. The errors of a json.Decoder do
+// not tell that from invalid JSON.
+func endsEarly(text []byte) bool {
+	_, err := newTextDecoder(bytes.NewReader(text)).ReadValue()
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// newTextDecoder leaves repeated keys and invalid UTF-8 to the checks of each row.
+func newTextDecoder(r io.Reader) *jsontext.Decoder {
+	return jsontext.NewDecoder(r, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }
 
 // Members decodes a JSON object. It returns the keys in their original order, and the values by
@@ -257,14 +261,14 @@ func Members(text []byte) (names []string, values map[string]any, err error) {
 	}
 	j := json.NewDecoder(bytes.NewReader(text))
 	if t, err := j.Token(); err != nil || t != json.Delim('{') {
-		return nil, nil, jsonError(j, err, "the line is not a JSON object")
+		return nil, nil, jsonError(j, text, err, "the line is not a JSON object")
 	}
 	values = map[string]any{}
 	for j.More() {
 		t, err := j.Token()
 		name, ok := t.(string)
 		if err != nil || !ok {
-			return nil, nil, jsonError(j, err, "a key is not a string")
+			return nil, nil, jsonError(j, text, err, "a key is not a string")
 		}
 		name = schemas.Composed(name)
 		if _, twice := values[name]; twice {
@@ -272,12 +276,12 @@ func Members(text []byte) (names []string, values map[string]any, err error) {
 		}
 		v, err := jsonvalue.Next(j, text)
 		if err != nil {
-			return nil, nil, fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(j, err, ""))
+			return nil, nil, fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(j, text, err, ""))
 		}
 		names, values[name] = append(names, name), v
 	}
 	if _, err := j.Token(); err != nil {
-		return nil, nil, jsonError(j, err, "the object is not closed")
+		return nil, nil, jsonError(j, text, err, "the object is not closed")
 	}
 	if _, err := j.Token(); !errors.Is(err, io.EOF) {
 		return nil, nil, fmt.Errorf("unexpected text after the object, at byte %d", j.InputOffset()+1)

@@ -3,7 +3,9 @@ package parse
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +16,7 @@ import (
 // jsonArray streams the objects of a file that consists of one JSON array. It also handles a file
 // that consists of a single multi-line object.
 type jsonArray struct {
-	d      *json.Decoder
+	d      *jsontext.Decoder
 	lines  *lineCounter
 	source *grid.Bounded
 	limit  int // maximum size of an element in bytes
@@ -28,7 +30,7 @@ var errLongElement = errors.New("each element of the array must be one row; extr
 func newJSONArray(text io.Reader, limit int, single bool) *jsonArray {
 	source := grid.NewBounded(text, limit+BufferSize, errLongElement)
 	lines := &lineCounter{r: source}
-	return &jsonArray{d: json.NewDecoder(lines), lines: lines, source: source, limit: limit,
+	return &jsonArray{d: newTextDecoder(lines), lines: lines, source: source, limit: limit,
 		began: single, single: single}
 }
 
@@ -60,23 +62,23 @@ func openArray(text *bufio.Reader, limit int) *jsonArray {
 func (a *jsonArray) next(name string) (line int, object []byte, err error) {
 	a.source.NextRecord()
 	if !a.began {
-		_, err = a.d.Token() // consume the array's opening bracket
+		_, err = a.d.ReadToken() // consume the array's opening bracket
 		a.began = true
 	}
-	var text json.RawMessage
-	if err == nil && !a.d.More() {
-		if a.single {
-			return a.end(name)
-		}
-		if _, err = a.d.Token(); err == nil {
+	var text []byte
+	if a.single && a.d.InputOffset() > 0 {
+		return a.end(name)
+	}
+	if err == nil && a.d.PeekKind() == ']' {
+		if _, err = a.d.ReadToken(); err == nil {
 			return a.end(name)
 		}
 	}
 	if err == nil {
-		err = a.d.Decode(&text)
+		text, err = a.d.ReadValue()
 	}
 	line = a.lines.at(a.d.InputOffset())
-	if endsEarly(err) {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return line, nil, fmt.Errorf("%s:%d: the JSON array is truncated; its closing bracket is missing",
 			name, line)
 	}
@@ -85,14 +87,15 @@ func (a *jsonArray) next(name string) (line int, object []byte, err error) {
 			errLongElement)
 	}
 	if err != nil {
-		return line, nil, fmt.Errorf("%s:%d: invalid JSON: %w", name, line, err)
+		return line, nil, fmt.Errorf("%s:%d: invalid JSON: %w", name, line,
+			cmp.Or(errors.Unwrap(err), err))
 	}
-	return line, text, nil
+	return line, bytes.Clone(text), nil
 }
 
 // end returns an error if anything but white space follows the array.
 func (a *jsonArray) end(name string) (line int, object []byte, err error) {
-	if _, err := a.d.Token(); errors.Is(err, io.EOF) {
+	if _, err := a.d.ReadToken(); errors.Is(err, io.EOF) {
 		return 0, nil, io.EOF
 	}
 	line = a.lines.at(a.d.InputOffset())
