@@ -26,7 +26,7 @@
         </exclusion>
       </exclusions>
     </dependency>
-    <!-- The tests compile against SDK 34, and run on SDK 35, the newest that JDK 17 can load. -->
+    <!-- The tests compile against SDK 34, and run on SDK 35. -->
     <dependency>
       <groupId>org.robolectric</groupId>
       <artifactId>android-all</artifactId>
