@@ -35,8 +35,9 @@ found() {
   for i in 1 2 3; do
     configure $i && enrol $i && generate $i || return
   done
+  # Updates are plain by default in these releases, and the first two have no key for it.
   train purchase 'schema: shop.yaml' 'minimum_cohort: 2' 'rounds: 2' 'student_rows: 300' \
-    'architecture: {name: mlp, hidden: [4]}'
+    'architecture: {name: mlp, hidden: [4]}' 'privacy: {}'
 }
 
 check "the old federation" found
