@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -37,7 +38,7 @@ func (t *Tables) Erase(ctx context.Context, o *Owned) error {
 	if err := t.node().OrderErasure(o); err != nil {
 		return fmt.Errorf("nothing was erased: %w", err)
 	}
-	err := t.FinishErasures(ctx)
+	err := t.finishOrders(ctx)
 	o.Tombstone = t.node().TombstoneOf(o)
 	return err
 }
@@ -51,8 +52,28 @@ func (t *Tables) BlockEarlierRows(ctx context.Context) error {
 // Erasing reports whether any erasure is unfinished.
 func (t *Tables) Erasing() bool { return len(t.policy.Tombstones().Orders()) > 0 }
 
-// FinishErasures hides and destroys the rows of all unfinished erasures.
+// HasErased reports whether anyone may ever have been erased on this node.
+func (t *Tables) HasErased() bool {
+	return len(t.policy.Tombstones()) > 0 || t.LostTombstones() != nil
+}
+
+// FinishErasures hides and destroys the rows of all unfinished erasures, and those of the sessions
+// and records that were linked to an erased customer later.
 func (t *Tables) FinishErasures(ctx context.Context) error {
+	return errors.Join(t.finishOrders(ctx), t.sweepLinked(ctx))
+}
+
+func (t *Tables) sweepLinked(ctx context.Context) error {
+	unswept := t.policy.Tombstones().Unswept()
+	if len(unswept) == 0 {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.node().Sweep(ctx, unswept)
+}
+
+func (t *Tables) finishOrders(ctx context.Context) error {
 	orders := t.policy.Tombstones().Orders()
 	if len(orders) == 0 {
 		return nil

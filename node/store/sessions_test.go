@@ -224,6 +224,71 @@ func TestAPostErasesItsSessionEvenIfTheClientHangsUp(t *testing.T) {
 	f.wantItems("a", "3 6 7")
 }
 
+func TestALateSessionIsErasedAfterAKillAtAnyPoint(t *testing.T) {
+	for _, posted := range []bool{false, true} {
+		f := browsed(t)
+		f.visit("a", "v/@-3=8")
+		f.erase("77")
+		f.now = f.now.Add(2 * oneDay)
+		f.visit("a", "v/@0.25=9") // six hours after the erasure
+		crashes := f.crashesIn(t, func() {
+			if !posted {
+				f.visit("a", "v/77@-1=10")
+				return
+			}
+			_, err := f.named("a").Append(t.Context(), strings.NewReader(f.events("a", "v/77@-1=10")),
+				Source{Part: Train}, "")
+			f.ok(err)
+		})
+		blocked := 0
+		for _, dir := range crashes {
+			after := &forgetful{t: t, dir: dir, start: f.start, now: f.now}
+			after.restart()
+			if after.owner("session:v").Tombstone == nil {
+				after.wantItems("a", "3 6 7 8 9")
+			} else {
+				blocked++
+				after.wantItems("a", "3 6 7 9")
+			}
+			f.ok(after.Close())
+		}
+		if blocked == 0 {
+			t.Errorf("posted %v: none of %d kills came after the tombstone", posted, len(crashes))
+		}
+	}
+}
+
+func TestALateSessionIsErasedInEveryTable(t *testing.T) {
+	f := browsed(t)
+	f.eventLog("b", false)
+	f.visit("b", "v/@-3=8 x/@-3=9")
+	f.erase("77")
+	f.now = f.now.Add(2 * oneDay)
+	f.visit("a", "v/77@-1=10")
+	var backup bytes.Buffer
+	const passphrase = "many voices, one song"
+	f.ok(f.Backup(t.Context(), "", &backup, seal.Lock{Passphrase: passphrase, Work: 1}))
+
+	untouched := f.named("a").db().Stats().Key
+	f.ok(f.FinishErasures(t.Context()))
+	f.wantItems("b", "9")
+	if f.named("a").db().Stats().Key != untouched {
+		t.Error("a table without the session's events has a new key")
+	}
+	if len(f.policy.Tombstones().Unswept()) > 0 {
+		t.Error("the tables would be searched again")
+	}
+
+	for _, name := range []string{"a", "b"} {
+		_, err := f.Drop(name)
+		f.ok(err)
+	}
+	_, err := f.Restore(t.Context(), "", &backup, seal.Unlock{Passphrase: passphrase})
+	f.ok(err)
+	f.restart()
+	f.wantItems("b", "9")
+}
+
 func TestErasedSessionsStayErasedAfterARestore(t *testing.T) {
 	const passphrase = "many voices, one song"
 	backUp := func(f *forgetful) []byte {

@@ -73,6 +73,17 @@ func (m *Matcher) Erased(row schemas.Row, from Provenance, arrived int64) bool {
 	return m.inErasedRecord(row, from)
 }
 
+// Unswept is like Erased for a Matcher of unswept tombstones. It selects the same guest events as
+// Sessions.Covers.
+func (m *Matcher) Unswept(row schemas.Row, from Provenance, arrived int64) bool {
+	for t := range m.of(row, from.Aliases) {
+		if arrived < t.Erased || t.blocks(m.times.timing(row, arrived, t.Timing)) {
+			return true
+		}
+	}
+	return m.inErasedRecord(row, from)
+}
+
 // Gate filters the rows of one import. It rejects rows that have expired, and rows whose owner has
 // been erased. Rows must be passed to it in input order. It is not safe for concurrent use.
 type Gate struct {

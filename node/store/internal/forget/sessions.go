@@ -54,7 +54,8 @@ func (ts Tombstones) BlockingSessions(sessions Sessions) Tombstones {
 			if old := stones[m]; old.Orders == 0 ||
 				old.State != Ordered && old.Erased < e.stone.Erased {
 				added.put(s, m, Tombstone{State: Blocks, Erased: e.stone.Erased,
-					Until: max(e.stone.Until, old.Until), Orders: old.Orders + 1})
+					Until: max(e.stone.Until, old.Until), Orders: old.Orders + 1,
+					Unswept: true, Timing: e.timing})
 			}
 		}
 	}

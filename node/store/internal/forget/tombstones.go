@@ -35,6 +35,11 @@ type Tombstone struct {
 	// Orders is the number of times that this row owner has been erased. After Tombstones.Lift has
 	// relaxed a tombstone, only a new erasure can make it stricter again.
 	Orders uint64
+	// Unswept is true for a session or record that was linked to a customer after the erasure, until
+	// every table has destroyed the rows that it covers. Timing then stands in for the timing of
+	// those rows, which the store does not record.
+	Unswept bool
+	Timing  Timing
 }
 
 // UntilZoneless returns the value to use instead of Until for a row whose timestamp has no time
@@ -123,7 +128,7 @@ func (ts Tombstones) Lacking(values Person) Person {
 	})
 }
 
-// Blocking returns finished tombstones for the records of a customer whom ts has erased already.
+// Blocking returns unswept tombstones for the records of a customer whom ts has erased already.
 // The result is to be merged into ts. It has no time of erasure, because a record is blocked at any
 // time.
 func (ts Tombstones) Blocking(values Person) Tombstones {
@@ -131,7 +136,7 @@ func (ts Tombstones) Blocking(values Person) Tombstones {
 	for s := range ts {
 		marks := newMarker(s)
 		for _, value := range values {
-			added.put(s, marks.of(value), Tombstone{State: Blocks, Orders: 1})
+			added.put(s, marks.of(value), Tombstone{State: Blocks, Orders: 1, Unswept: true})
 		}
 	}
 	return added
@@ -179,7 +184,8 @@ func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombsto
 		for _, hash := range who {
 			m := marks.of(hash)
 			old := next[s][m]
-			next.put(s, m, Tombstone{Ordered, now, max(now, latest, old.Until), old.Orders + 1})
+			next.put(s, m, Tombstone{State: Ordered, Erased: now, Until: max(now, latest, old.Until),
+				Orders: old.Orders + 1})
 		}
 	}
 	return next
@@ -230,15 +236,22 @@ func (ts Tombstones) Orders() Tombstones {
 	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.State == Ordered })
 }
 
+// Unswept returns the tombstones whose rows may still be stored; see Tombstone.Unswept.
+func (ts Tombstones) Unswept() Tombstones {
+	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.Unswept })
+}
+
 // Finish returns a copy of ts in which the given erasures are marked as complete. `orders` must
-// come from an earlier call to [Tombstones.Orders]. If a person has been erased again since that
-// call, the new erasure stays unfinished.
+// come from an earlier call to [Tombstones.Orders] or [Tombstones.Unswept]. If a person has been
+// erased again since that call, the new erasure stays unfinished.
 func (ts Tombstones) Finish(orders Tombstones) Tombstones {
 	next := ts.clone()
 	for s, stones := range orders {
 		for m, t := range stones {
 			if next[s][m] == t {
-				t.State = Blocks
+				t.State = max(t.State, Blocks)
+				t.Unswept = false
+				t.Timing = Exact
 				next.put(s, m, t)
 			}
 		}
@@ -247,14 +260,19 @@ func (ts Tombstones) Finish(orders Tombstones) Tombstones {
 }
 
 // Merge returns the union of ts and the tombstones of a backup. If a tombstone is in both, the
-// newer version is kept.
+// newer version is kept. It is unswept if either version is.
 func (ts Tombstones) Merge(backup Tombstones) Tombstones {
 	next := ts.clone()
 	for s, stones := range backup {
 		for m, t := range stones {
-			if own := next[s][m]; t.Orders > own.Orders || t.Orders == own.Orders && t.State > own.State {
-				next.put(s, m, t)
+			own := next[s][m]
+			newer := own
+			if t.Orders > own.Orders || t.Orders == own.Orders && t.State > own.State {
+				newer = t
 			}
+			newer.Unswept = own.Unswept || t.Unswept
+			newer.Timing = max(own.Timing, t.Timing)
+			next.put(s, m, newer)
 		}
 	}
 	return next
@@ -283,7 +301,7 @@ func (ts Tombstones) Encode() []byte {
 			func(a, b mark) int { return slices.Compare(a[:], b[:]) }) {
 			t := ts[s][m]
 			w.Fixed(m[:])
-			for _, n := range []uint64{uint64(t.State), uint64(t.Erased), uint64(t.Until), t.Orders} {
+			for _, n := range []uint64{t.storedState(), uint64(t.Erased), uint64(t.Until), t.Orders} {
 				w.Uint(n)
 			}
 		}
@@ -292,6 +310,17 @@ func (ts Tombstones) Encode() []byte {
 }
 
 const version = 1
+
+// storedState returns State, or for an unswept tombstone a number above all states, which includes
+// the timing.
+func (t Tombstone) storedState() uint64 {
+	if !t.Unswept {
+		return uint64(t.State)
+	}
+	return uint64(t.State) + stateCount*(1+uint64(t.Timing))
+}
+
+const stateCount = uint64(Lifted) + 1
 
 // Decode parses the output of Encode. Empty input yields an empty set.
 func Decode(b []byte) (Tombstones, error) {
@@ -311,10 +340,15 @@ func Decode(b []byte) (Tombstones, error) {
 			var m mark
 			copy(m[:], r.Fixed(len(m)))
 			state := r.Uint()
-			if state > uint64(Lifted) {
+			if state/stateCount > 1+uint64(Undated) {
 				return nil, fmt.Errorf("a tombstone has the unknown state %d", state)
 			}
-			ts.put(s, m, Tombstone{State(state), int64(r.Uint()), int64(r.Uint()), r.Uint()})
+			t := Tombstone{State: State(state % stateCount), Erased: int64(r.Uint()),
+				Until: int64(r.Uint()), Orders: r.Uint(), Unswept: state >= stateCount}
+			if t.Unswept {
+				t.Timing = Timing(state/stateCount - 1)
+			}
+			ts.put(s, m, t)
 		}
 	}
 	if err := r.Close(); err != nil {

@@ -48,6 +48,18 @@ func (n Node) FinishErasures(ctx context.Context, orders forget.Tombstones) erro
 	return nil
 }
 
+// Sweep destroys, in every table, the rows of the sessions and records that an import or a post has
+// linked to an erased customer. That call stores the tombstones before it destroys any row, may be
+// interrupted, and reaches only its own table.
+func (n Node) Sweep(ctx context.Context, unswept forget.Tombstones) error {
+	err := n.passOwned(ctx, func(pass *table.RowPass) error { return pass.DestroyUnswept(unswept) })
+	if err != nil {
+		return fmt.Errorf("destroy the rows in erased customers' sessions and orders: %w", err)
+	}
+	return n.Policy.UpdateTombstones(
+		func(ts forget.Tombstones) forget.Tombstones { return ts.Finish(unswept) })
+}
+
 func (n Node) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
 	return n.withOrdered(ctx, orders,
 		func(pass *table.RowPass, ordered table.Predicate) error {

@@ -34,7 +34,8 @@ func (tx *Tx) NewGate(source records.Source) *forget.Gate {
 // BlockRecords durably adds tombstones for the records of rows that a gate rejected because of
 // their customer, so that they do not return without the name. The rows have the transaction's
 // schema, and those without a customer or an id are ignored. Erased and later gates cover these
-// records: the caller must drop or destroy their lines without a customer.
+// records: the caller must drop or destroy their lines without a customer. The tombstones are
+// unswept, so retention.Node.Sweep covers the other tables, and this one if the caller fails.
 func (tx *Tx) BlockRecords(source records.Source, rows []schemas.Row) error {
 	ids := forget.IdentitiesOf(tx.Schema())
 	visitors := forget.VisitorsOf(tx.Schema())
@@ -59,7 +60,7 @@ func (tx *Tx) BlockSessions(sessions forget.Sessions) (bool, error) {
 	return len(added) > 0, tx.addTombstones(added)
 }
 
-// block adds finished tombstones for the records that have none.
+// block adds unswept tombstones for the records that have none.
 func (tx *Tx) block(values forget.Person) error {
 	ts := tx.table.policy.Tombstones()
 	return tx.addTombstones(ts.Blocking(ts.Lacking(values)))
@@ -85,6 +86,24 @@ func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	return func(row schemas.Row, m *engine.Meta) bool {
 		return matcher.Erased(row, ProvenanceOf(m), m.Arrived)
 	}
+}
+
+// DestroyUnswept destroys the rows and predictions that unswept tombstones cover, and commits. If
+// there are none, the table keeps its key and its snapshots.
+func (pass *RowPass) DestroyUnswept(stones forget.Tombstones) error {
+	matcher := forget.NewMatcher(pass.Schema(), stones)
+	pass.UseReserve()
+	_, err := pass.RemoveRows(func(row schemas.Row, m *engine.Meta) bool {
+		return matcher.Unswept(row, ProvenanceOf(m), m.Arrived)
+	})
+	if err != nil || pass.IsEmpty() {
+		return err
+	}
+	pass.Destroy()
+	if err := pass.PruneVocabulary(pass.ctx); err != nil {
+		return err
+	}
+	return pass.Commit()
 }
 
 // Erased is ErasedBy for the tombstones that the node had when the transaction started.
