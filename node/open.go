@@ -71,6 +71,9 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 		return err
 	}
 	n.openReleases()
+	if err := n.trainer.MigrateStates(n.releases.SavedModels()); err != nil {
+		n.deps.Log.Warn("cannot migrate a trainer's state", "error", err) // its next use retries
+	}
 	n.connectWorker()
 	n.connectAdapter()
 	if err := n.openErasure(dataKey, machine); err != nil {

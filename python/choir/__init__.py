@@ -1881,7 +1881,7 @@ def _train(adapter, file, rows, task):
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
              "corrected": task.corrected, "local_steps": task.local_steps, **_metrics(task),
-             "read_rounds": Task._rounds_read, "erasable": len(adapter.state)}
+             "read_rounds": Task._rounds_read}
     return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
 
 

@@ -75,6 +75,22 @@ choir.serve({"w": [1, 2]})`)
 	}
 }
 
+func TestOnlyPersonalTensorsOutlastAnErasure(t *testing.T) {
+	tier.Programs.Require(t)
+	command, start := python.Trainer(t, t.TempDir(), "json", `import choir
+@choir.trainer
+def train(model, rows, task):
+    task.state["rows"] = list(rows)
+choir.serve({"w": [1, 2], "own": [3, 4, 5]})`)
+	p, m := opened(t, Config{Command: command},
+		model.Architecture{Model: start, Personal: []string{"own"}})
+	s, _, err := trained(t.Context(), p, m, "job", fedavg.LocalConfig{Epochs: 1, Batch: 2})
+	const tensors = 3 * 4
+	if err != nil || s.Erasable == 0 || s.Erasable != len(s.Personal)-tensors {
+		t.Errorf("%d of %d bytes are erasable: %v", s.Erasable, len(s.Personal), err)
+	}
+}
+
 func TestTaskStateIsErasable(t *testing.T) {
 	tier.Programs.Require(t)
 	command, start := python.Trainer(t, t.TempDir(), "json", faulty)

@@ -31,7 +31,7 @@ type Session struct {
 	// Personal holds the model's tensors that stay on this node and are never sent to the
 	// coordinators. It is nil at first. Each call to Session.Train replaces it.
 	Personal []byte
-	Erasable int // after Train: the number of bytes at the end of Personal that an erasure destroys
+	Erasable int // after Train: the number of bytes in Personal that follow the tensors
 
 	// Code is the code that the trainer must have. If it is empty, any code will do.
 	Code trainercode.Files
@@ -51,6 +51,8 @@ type Session struct {
 	file    *os.File
 	header  []byte
 	texts   []textColumn
+
+	personalBytes int // size of the model's personal tensors
 }
 
 // Open writes an external model to a file and returns a session for it. The session does not retain
@@ -59,8 +61,47 @@ func (p *Program) Open(m *model.Model, who Caller) (_ *Session, err error) {
 	s := &Session{program: p, caller: who, model: *m}
 	s.model.Params = nil
 	s.SetSchema(m.Schema)
-	s.file, s.header, err = p.write(m)
+	if s.file, s.header, err = p.write(m); err != nil {
+		return s, err
+	}
+	if s.personalBytes, err = tensorBytes(s.header, m.External.Personal); err != nil {
+		s.Close()
+	}
 	return s, err
+}
+
+// PersonalBytes returns the size of an external model's personal tensors. In Session.Personal, the
+// trainer's state follows them.
+func PersonalBytes(m *model.Model) (int, error) {
+	parts, err := m.ExternalFile()
+	if err != nil {
+		return 0, err
+	}
+	return tensorBytes(parts[0], m.External.Personal)
+}
+
+// tensorHead is an entry in the header of a model file.
+type tensorHead struct {
+	DType   string   `json:"dtype"`
+	Offsets [2]int64 `json:"data_offsets"`
+}
+
+func parseHeader(header []byte) (heads map[string]tensorHead, _ error) {
+	if err := json.Unmarshal(header[8:], &heads); err != nil {
+		return nil, fmt.Errorf("read the model's header: %w", err)
+	}
+	return heads, nil
+}
+
+func tensorBytes(header []byte, names []string) (size int, _ error) {
+	if len(names) == 0 {
+		return 0, nil
+	}
+	heads, err := parseHeader(header)
+	for _, name := range names {
+		size += int(heads[name].Offsets[1] - heads[name].Offsets[0])
+	}
+	return size, err
 }
 
 // chunkBytes returns the write size for a section of the model file, given the section's size.
@@ -297,8 +338,6 @@ func (s *Session) Train(
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
 			return errors.New("the process did not apply the strategy's gradient correction; see " +
 				"docs/reference/trainers.md#strategies")
-		case r.Erasable < 0 || r.Erasable > len(r.body):
-			return fmt.Errorf("the process marked %d of %d bytes as erasable", r.Erasable, len(r.body))
 		case len(r.body) > 0 && s.program.RejectState != nil:
 			return s.program.RejectState
 		}
@@ -308,7 +347,7 @@ func (s *Session) Train(
 		if r.ReadRounds {
 			s.program.readRounds.Store(true)
 		}
-		s.Erasable = r.Erasable
+		s.Erasable = max(len(r.body)-s.personalBytes, 0)
 		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.TrainingPrefix, examples)
 		s.Reported, _ = r.Metrics.(map[string]any)
 		if s.program.Trained != nil {

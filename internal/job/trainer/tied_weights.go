@@ -2,7 +2,6 @@ package trainer
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -16,12 +15,9 @@ func (s *Session) digests() (map[string]string, error) {
 	if len(s.model.External.Personal) == 0 {
 		return all, nil
 	}
-	var heads map[string]struct {
-		DType   string   `json:"dtype"`
-		Offsets [2]int64 `json:"data_offsets"`
-	}
-	if err := json.Unmarshal(s.header[8:], &heads); err != nil {
-		return nil, fmt.Errorf("read the model's header: %w", err)
+	heads, err := parseHeader(s.header)
+	if err != nil {
+		return nil, err
 	}
 	for name, head := range heads {
 		from, size := int64(len(s.header))+head.Offsets[0], head.Offsets[1]-head.Offsets[0]

@@ -90,7 +90,6 @@ type reply struct {
 	Evaluator bool    `json:"evaluator"`
 	Examples  int     `json:"examples"`
 	Steps     int     `json:"steps"`
-	Erasable  int     `json:"erasable"`
 	Corrected bool    `json:"corrected"`
 	Correct   int     `json:"correct"`
 	Loss      float64 `json:"loss"`

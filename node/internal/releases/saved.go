@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -119,19 +120,32 @@ func (f *Follower) savedFiles() (names []string) {
 func SavedSchemas(cfg Config) map[string]*schemas.Schema {
 	all := map[string]*schemas.Schema{}
 	f := &Follower{Config: cfg, Deps: Deps{Log: slog.New(slog.DiscardHandler)}}
-	for _, name := range f.savedFiles() {
-		if !f.serves(savedName(name)) {
-			continue
-		}
-		file, err := os.ReadFile(filepath.Join(f.Dir, name))
-		if err != nil || len(file) < 40 {
-			continue
-		}
-		if m, err := model.Decode(file[40:]); err == nil {
-			all[m.Name] = m.Schema
-		}
+	for m := range f.savedModels(f.serves) {
+		all[m.Name] = m.Schema
 	}
 	return all
+}
+
+// SavedModels iterates over the models of all saved releases. It skips files that cannot be read.
+func (f *Follower) SavedModels() iter.Seq[*model.Model] {
+	return f.savedModels(func(string) bool { return true })
+}
+
+func (f *Follower) savedModels(wanted func(name string) bool) iter.Seq[*model.Model] {
+	return func(yield func(*model.Model) bool) {
+		for _, name := range f.savedFiles() {
+			if !wanted(savedName(name)) {
+				continue
+			}
+			file, err := os.ReadFile(filepath.Join(f.Dir, name))
+			if err != nil || len(file) < 40 {
+				continue
+			}
+			if m, err := model.Decode(file[40:]); err == nil && !yield(m) {
+				return
+			}
+		}
+	}
 }
 
 // fileSize returns the size of a file, or 0 on error.

@@ -14,10 +14,10 @@ type statePart string
 
 const (
 	// personalPart holds the tensors that stay on this node.
-	personalPart statePart = "personal-"
+	personalPart statePart = "tensors-"
 	// erasablePart holds task.state or a Flower client's context.state. It may contain rows, so
 	// DropAll destroys it, and it is sealed with the key of the job's table.
-	erasablePart statePart = "trainer-"
+	erasablePart statePart = "state-"
 )
 
 func (p statePart) file(job string) string { return string(p) + jobFile(job) }
@@ -26,9 +26,9 @@ func (p statePart) file(job string) string { return string(p) + jobFile(job) }
 // (8 bytes). The rest is the part's content before that round.
 func (p statePart) previousFile(job string) string { return string(p) + "previous-" + jobFile(job) }
 
-// loadPersonal returns the trainer's state from which the given round starts. If round is 0, it
-// returns the latest state. A round may be repeated after a crash or a failed attempt, and it then
-// starts from the same state as the first time.
+// loadPersonal returns the trainer's state from which the given round starts. A round may be
+// repeated after a crash or a failed attempt, and it then starts from the same state as the first
+// time.
 func (c *StrategyState) loadPersonal(job string, round uint64, key tableKey) ([]byte, error) {
 	c.mu.Lock()
 	personal, personalErr := c.loadPart(personalPart, job, round)
@@ -40,6 +40,13 @@ func (c *StrategyState) loadPersonal(job string, round uint64, key tableKey) ([]
 	}
 	erasable, err = key.open(job, erasable)
 	return append(personal, erasable...), err
+}
+
+// loadTensors returns the latest personal tensors without the trainer's state.
+func (c *StrategyState) loadTensors(job string) ([]byte, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.loadPart(personalPart, job, 0)
 }
 
 func (c *StrategyState) loadPart(p statePart, job string, round uint64) ([]byte, error) {
@@ -81,9 +88,12 @@ func (c *StrategyState) savePart(p statePart, job string, round uint64, after []
 		return err
 	}
 	if len(before)+len(after) == 0 { // the files may hold an earlier round's or attempt's content
-		return errors.Join(shred.File(c.file(p.file(job)).Path),
-			shred.File(c.file(p.previousFile(job)).Path))
+		return c.destroyParts(job, p)
 	}
+	return c.writePart(p, job, round, before, after)
+}
+
+func (c *StrategyState) writePart(p statePart, job string, round uint64, before, after []byte) error {
 	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
 	if err := c.write(p.previousFile(job), previous); err != nil {
 		return err
@@ -92,10 +102,15 @@ func (c *StrategyState) savePart(p statePart, job string, round uint64, after []
 }
 
 // DestroyPersonal overwrites and removes everything that the trainer keeps for a job.
-func (w *Trainer) DestroyPersonal(job string) (err error) {
-	for _, p := range []statePart{erasablePart, personalPart} {
-		err = errors.Join(err, shred.File(w.StrategyState.file(p.previousFile(job)).Path),
-			shred.File(w.StrategyState.file(p.file(job)).Path))
+func (w *Trainer) DestroyPersonal(job string) error {
+	return w.StrategyState.destroyParts(job, oldErasablePart, oldPersonalPart, erasablePart,
+		personalPart)
+}
+
+func (c *StrategyState) destroyParts(job string, parts ...statePart) (err error) {
+	for _, p := range parts {
+		err = errors.Join(err, shred.File(c.file(p.previousFile(job)).Path),
+			shred.File(c.file(p.file(job)).Path))
 	}
 	return err
 }
@@ -104,6 +119,6 @@ func (w *Trainer) DestroyPersonal(job string) (err error) {
 // call to resume save none.
 func (c *StrategyState) DropTaskState() (resume func(), err error) {
 	return c.drop(&c.hiding, &c.staleTaskState, func(name string) bool {
-		return strings.HasPrefix(name, string(erasablePart))
+		return strings.HasPrefix(name, string(erasablePart)) || isOldPart(name)
 	})
 }

@@ -49,8 +49,7 @@ func checkEmptiesTaskState(t *testing.T, drop func(*StrategyState) (func(), erro
 	check(5, "Dd")
 }
 
-// Version 6 stored a Flower client's state with the personal tensors, where no erasure reaches it.
-func TestNoCopyOfAMovedStateRemains(t *testing.T) {
+func TestNoCopyOfAPartThatBecameEmptyRemains(t *testing.T) {
 	c := fedtest.Must(OpenStrategyState(t.TempDir(), fedtest.Box(t, t.TempDir())))
 	const state = "rows"
 	for round, erasable := range []int{0, len(state), len(state)} {

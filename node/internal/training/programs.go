@@ -147,11 +147,24 @@ var ErrNoTrainer = refusal.New(
 	"the model is external, but the node's configuration has no trainer", reasons.NoTrainer)
 
 // session opens a session for an external model in the trainer program p. It also gives the session
-// the model's personal tensors, which are the parameters that never leave this node.
+// the model's personal tensors, which are the parameters that never leave this node, and the
+// trainer's state.
+//
+// Round 0 means that the session serves a release. Such a session gets no state, because it would
+// keep it through erasures.
 func (w *Trainer) session(
 	p *outside.Program, m *model.Model, round uint64, key tableKey,
 ) (*outside.Session, error) {
-	personal, err := w.StrategyState.loadPersonal(m.External.Job, round, key)
+	err := w.migrateState(m, key)
+	if err != nil {
+		return nil, err
+	}
+	var personal []byte
+	if round == 0 {
+		personal, err = w.StrategyState.loadTensors(m.External.Job)
+	} else {
+		personal, err = w.StrategyState.loadPersonal(m.External.Job, round, key)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -64,3 +64,21 @@ choir.serve({"w": [1]})`
 	}
 	serves("without the copy", 1, 8)
 }
+
+func TestAServedReleaseGetsNoTrainerState(t *testing.T) {
+	tier.Programs.Require(t)
+	command, _ := python.Trainer(t, t.TempDir(), "json", `
+import choir
+choir.serve({"w": [1]})`)
+	u := newUpgraded(t, true)
+	programs, err := OpenPrograms(outside.Config{Command: command}, t.TempDir())
+	u.ok(err)
+	defer programs.Close()
+	s, err := u.session(programs.of("toy").predictions.of(nil), u.model, 0,
+		u.currentKey(u.model.Schema))
+	u.ok(err)
+	defer s.Close()
+	if string(s.Personal) != "BBBB" {
+		t.Errorf("the session has %q, want only the tensors", s.Personal)
+	}
+}

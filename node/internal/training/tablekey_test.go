@@ -61,7 +61,7 @@ func TestTaskStateEndsWithTheRowsOfItsTable(t *testing.T) {
 	}
 }
 
-// Version 6 did not seal the state with the table's key.
+// A state that was saved without a table has no seal.
 func TestUnsealedTaskStateOpens(t *testing.T) {
 	w := &Trainer{Tables: storetest.Tables(t, t.TempDir())}
 	got, err := w.currentKey(nodetest.Schema(t)).open("job", []byte("state"))

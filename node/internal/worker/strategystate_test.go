@@ -236,7 +236,7 @@ func TestErasureDropsWhatStrategiesKeep(t *testing.T) {
 	r.end(1, 1, true)
 	h, payload, _ = r.train(2, 1)
 	// files for personal tensors and for a private job
-	for _, name := range []string{"personal-6a6f62", "70726976617465"} {
+	for _, name := range []string{"tensors-6a6f62", "70726976617465"} {
 		file := sealedfile.File{Path: filepath.Join(carry, name), Box: fedtest.Box(t, r.dir),
 			Label: "carry|" + name}
 		if err := file.Write([]byte("private ")); err != nil {
