@@ -68,37 +68,34 @@ func (n *Flag) Combined(file string) *shopsfile.File {
 	return &listed
 }
 
-// ChooseNodeBy is like ChooseNode, but first looks at inputs of the form KEY=VALUE. When the shops
+// ChooseNodeBy is like ChooseFirst, but first looks at inputs of the form KEY=VALUE. When the shops
 // share one data file, a column of that file assigns each row to a shop. If an input sets that
 // column, its value selects the shop.
 func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil
 	}
-	return n.ChooseNode(t)
+	return n.ChooseFirst(t)
 }
 
-// RequireNodeBy selects the shop that will store a row given as KEY=VALUE inputs.
-//
-// If the shops share one data file, one of its columns assigns rows to shops. The user must then
-// set that column in the inputs, or select a shop with a flag. Otherwise RequireNodeBy returns an
-// error. There is no default shop, because a row stored at the wrong shop could not be detected
-// later.
+// RequireNodeBy selects the shop that will store a row given as KEY=VALUE inputs. Among several
+// shops, a flag must select one, unless they share a data file and the inputs set the column that
+// assigns its rows.
 func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil
 	}
-	shops, listed := n.selectableShops(), n.Combined("")
-	if shops == nil || listed == nil {
-		return n.ChooseNode(t)
+	shops := n.selectableShops()
+	if shops == nil {
+		return nil
 	}
-	if len(inputs) == 0 {
+	listed := n.Combined("")
+	if len(inputs) == 0 || listed == nil {
 		return usererr.Usage("cannot choose a node: a prediction's id does not identify its node",
-			"add --node NAME for the node that made the prediction; the shops are "+namesOf(shops))
+			"add --node NAME for the shop that the outcome belongs to; the shops are "+namesOf(shops))
 	}
-	return usererr.Usage(fmt.Sprintf("cannot choose a node: the inputs must set %s to one of the "+
-		"values listed in %s",
-		listed.Column(), shopsfile.Name), "add --node NAME; the shops are "+namesOf(shops))
+	return errNoShop(fmt.Sprintf("cannot choose a node: the inputs must set %s to one of the "+
+		"values listed in %s", listed.Column(), shopsfile.Name), shops)
 }
 
 // selectFromInputs looks for a KEY=VALUE input whose column assigns rows to shops, and selects the

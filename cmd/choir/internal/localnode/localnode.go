@@ -45,9 +45,9 @@ func RememberConfig(c client.ContextFlag, config string) error {
 type Flag struct {
 	client.ContextFlag
 	Config string `help:"The node's configuration file. Default: the one saved in the context." placeholder:"FILE" env:"CHOIR_NODE"`
-	Node   string `help:"In a choir up directory: the shop whose node to use. Default: the first shop." placeholder:"NAME"`
+	Node   string `help:"In a choir up directory: the shop whose node to use. Commands that only read default to the first shop." placeholder:"NAME"`
 
-	// defaulted is true if there are several shops and no flag selected one, so ChooseNode picked
+	// defaulted is true if there are several shops and no flag selected one, so ChooseFirst picked
 	// the first shop.
 	defaulted bool
 

@@ -20,9 +20,22 @@ import (
 	"choir.example/node"
 )
 
-// ChooseNode selects the shop for a command that runs in a choir up directory. If there are several
-// shops and no flag selects one, it selects the first that has not moved, and prints a note.
-func (n *Flag) ChooseNode(t *cli.Terminal) error {
+// ChooseNode runs before every command that embeds Flag. In a choir up directory with several shops,
+// it requires a flag that selects one, because a change at the wrong shop may never be noticed.
+func (n *Flag) ChooseNode(*cli.Terminal) error {
+	if shops := n.selectableShops(); shops != nil {
+		return errNoShop("this directory has several shops", shops)
+	}
+	return nil
+}
+
+func errNoShop(cause string, shops []shopsfile.Shop) error {
+	return usererr.Usage(cause, "add --node NAME; the shops are "+namesOf(shops))
+}
+
+// ChooseFirst is ChooseNode for a command that only reads. If there are several shops and no flag
+// selects one, it selects the first, and prints a note.
+func (n *Flag) ChooseFirst(t *cli.Terminal) error {
 	if shops := n.selectableShops(); shops != nil {
 		n.selectShop(t, shops[0].Name)
 		n.defaulted = true
@@ -36,15 +49,14 @@ func NeedsShopRows(s *schemas.Schema) bool {
 	return s.History != nil || schemas.PurchaseHistory(s) != nil || s.Problem() == schemas.Events
 }
 
-// RequireChosenNode returns the error for a model that NeedsShopRows, if ChooseNode has fallen back
-// on the first of several shops.
+// RequireChosenNode returns the error for a model that NeedsShopRows, if ChooseFirst has fallen
+// back on the first of several shops.
 func (n Flag) RequireChosenNode() error {
 	if !n.defaulted {
 		return nil
 	}
-	_, shops, _ := n.shops() // ChooseNode has read them
-	return usererr.Usage("the model reads a shop's stored rows, but the inputs select no shop",
-		"add --node NAME; the shops are "+namesOf(shops))
+	_, shops, _ := n.shops() // ChooseFirst has read them
+	return errNoShop("the model reads a shop's stored rows, but the inputs select no shop", shops)
 }
 
 func (n Flag) warnIfLeft(t *cli.Terminal) {
@@ -112,9 +124,8 @@ func (n *Flag) ServingShops() (all []LocalShop) {
 	return all
 }
 
-// ChooseNodeFor is like ChooseNode, but for a file that will be imported. There is no default: the
-// file's name must identify the shop, because rows imported at the wrong shop could not be detected
-// later.
+// ChooseNodeFor is like ChooseNode, but the name of the file that will be imported may identify the
+// shop.
 func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	shops := n.selectableShops()
 	if shops == nil {
@@ -122,9 +133,8 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	}
 	shop := shopOf(file, shops)
 	if shop == "" {
-		return usererr.Usage(fmt.Sprintf("cannot tell from the file name %q which shop these rows "+
-			"belong to",
-			filepath.Base(file)), "add --node NAME; the shops are "+namesOf(shops))
+		return errNoShop(fmt.Sprintf("cannot tell from the file name %q which shop these rows "+
+			"belong to", filepath.Base(file)), shops)
 	}
 	n.selectShop(t, shop)
 	return nil

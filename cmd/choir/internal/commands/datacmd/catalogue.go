@@ -60,10 +60,13 @@ Example: choir data catalogue products.csv --id sku --replace`
 
 // ChooseNode selects the shop. A change has no default, because shops differ in their stock.
 func (c *catalogueCommand) ChooseNode(t *cli.Terminal) error {
-	if c.File == "" {
+	switch {
+	case c.File != "":
+		return c.ChooseNodeFor(t, c.File)
+	case c.Clear:
 		return c.Flag.ChooseNode(t)
 	}
-	return c.ChooseNodeFor(t, c.File)
+	return c.ChooseFirst(t)
 }
 
 // Run describes, fills or clears a table's catalogue.
@@ -71,9 +74,6 @@ func (c *catalogueCommand) Run(ctx context.Context, t *cli.Terminal) (err error)
 	o, err := c.options()
 	if err != nil {
 		return err
-	}
-	if c.Clear && c.RequireChosenNode() != nil {
-		return usererr.Usage("--clear needs a shop", "add --node NAME")
 	}
 	h, done, err := c.OpenData(ctx, t)
 	if err != nil {

@@ -36,16 +36,18 @@ one of the customer's orders. See docs/how-to/retention.md.
 In an event log, --owner also erases the guest events in the customer's sessions. --session erases
 the events of one session that name no customer.
 
-In a choir up directory, the command acts on one shop, which is the first shop unless you pass
---node. Without --node, if another shop holds the id, the command erases nothing, names that shop
-and exits with code 1.
+In a choir up directory, --node selects the shop. Without it, the command erases only an id that
+the first shop alone holds. Otherwise it names the shops that hold the id, and exits with code 1.
 
 Example: choir data erase --owner u247 --yes`
 }
 
+// ChooseNode defaults to the first shop. Run refuses unless only that shop holds the id.
+func (c *eraseCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run erases a customer's rows.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if err := checkOtherShops(ctx, t, c.Flag, c.id(), c.commandLine()); err != nil {
+	if err := checkOtherShops(ctx, t, c.Flag, c.id(), c.commandLine(), c.Yes); err != nil {
 		return fmt.Errorf("nothing was erased: %w", err)
 	}
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,

@@ -81,6 +81,9 @@ type listCommand struct {
 // Help returns the detailed text for --help.
 func (listCommand) Help() string { return "Example: choir data list" }
 
+// ChooseNode defaults to the first shop.
+func (c *listCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run lists imports.
 func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	h, done, err := c.OpenData(ctx, t)

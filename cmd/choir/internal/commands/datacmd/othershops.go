@@ -20,10 +20,11 @@ import (
 // command that runs without --node in a `choir up` directory. Such a command acts on the first
 // shop, but the same id may belong to a different customer in each shop.
 //
-// It returns an error if another shop has data for the id or cannot be searched. The error's hint
-// repeats the command line with --node added. The check modifies no data.
+// It returns an error if another shop has data for the id or cannot be searched. A command that
+// erases also gets one if no shop has any, because its tombstone belongs in the customer's shop. The
+// error's hint repeats the command line with --node added. The check modifies no data.
 func checkOtherShops(
-	ctx context.Context, t *cli.Terminal, flag localnode.Flag, id, command string,
+	ctx context.Context, t *cli.Terminal, flag localnode.Flag, id, command string, erases bool,
 ) error {
 	shops, err := flag.LocalShops()
 	if err != nil || len(shops) < 2 {
@@ -50,6 +51,10 @@ func checkOtherShops(
 				"belong to this customer", shop.Name))
 			commands = append(commands, command+" "+shop.Option)
 		}
+	}
+	if findings == nil && erases && own.found == "" && own.err == nil {
+		return usererr.WithHint(errors.New("no shop holds data for this id"),
+			"check the id; to block the customer's earlier rows at a shop, run "+command+" --node NAME")
 	}
 	if findings == nil {
 		return nil

@@ -65,6 +65,17 @@ so, and --accept applies the change. --table limits that to one table.
 Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }
 
+// ChooseNode defaults to the first shop only for showing a schema. A draft needs no node.
+func (c *schemaCommand) ChooseNode(t *cli.Terminal) error {
+	if c.Draft != "" {
+		return nil
+	}
+	if c.File != "" || c.Accept || c.NoCustomers || c.Zone != "" {
+		return c.Flag.ChooseNode(t)
+	}
+	return c.ChooseFirst(t)
+}
+
 // Run shows, sets or drafts a schema.
 func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {

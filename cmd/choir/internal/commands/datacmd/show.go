@@ -36,6 +36,9 @@ Without --node, if another shop holds the id, the command names that shop and ex
 Example: choir data show --owner u247`
 }
 
+// ChooseNode defaults to the first shop.
+func (c *showCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run prints a customer's rows.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
@@ -44,7 +47,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	elsewhere := checkOtherShops(ctx, t, c.Flag, c.id(), "choir data show "+c.option())
+	elsewhere := checkOtherShops(ctx, t, c.Flag, c.id(), "choir data show "+c.option(), false)
 	if c.JSON() {
 		return errors.Join(o.Err(), elsewhere)
 	}

@@ -41,6 +41,14 @@ docs/reference/predictions.md.
 Example: choir data unavailable add 85123A 22423`
 }
 
+// ChooseNode defaults to the first shop only for listing.
+func (c *unavailableCommand) ChooseNode(t *cli.Terminal) error {
+	if c.Action != "list" {
+		return c.Flag.ChooseNode(t)
+	}
+	return c.ChooseFirst(t)
+}
+
 // Run shows or changes a table's list of unavailable items.
 func (c *unavailableCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	items, err := c.readItems(ctx)

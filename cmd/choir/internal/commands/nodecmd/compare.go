@@ -39,6 +39,9 @@ The node must be running. Nothing leaves this machine.
 Example: choir node compare`
 }
 
+// ChooseNode defaults to the first shop.
+func (c *compareCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run compares the models, writes the page and prints the verdict.
 func (c *compareCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	r, err := c.compare(ctx, t)

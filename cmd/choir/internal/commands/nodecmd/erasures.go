@@ -35,6 +35,14 @@ The command works whether or not the node is running.
 Example: choir node erasures --cancel 7`
 }
 
+// ChooseNode defaults to the first shop only for listing.
+func (c *erasuresCommand) ChooseNode(t *cli.Terminal) error {
+	if len(c.Cancel) > 0 || c.CancelAll || c.ConfirmRestore {
+		return c.Flag.ChooseNode(t)
+	}
+	return c.ChooseFirst(t)
+}
+
 // Run cancels the selected erasure orders, then lists those that are still pending.
 func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.ConfirmRestore {

@@ -24,6 +24,9 @@ works whether or not the node is running.
 Example: choir node fingerprint --config n1.yaml`
 }
 
+// ChooseNode defaults to the first shop.
+func (c *fingerprintCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run prints the node's fingerprint.
 func (c *fingerprintCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	file, err := c.ReadConfig()

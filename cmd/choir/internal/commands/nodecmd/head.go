@@ -31,6 +31,9 @@ running.
 Example: choir node head n1.head --config n1.yaml`
 }
 
+// ChooseNode defaults to the first shop.
+func (c *headCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run writes the node's log heads to a file.
 func (c *headCommand) Run(t *cli.Terminal) error {
 	file, err := c.ReadConfig()

@@ -22,6 +22,9 @@ func (readyCommand) Help() string {
 Example: choir node ready --config n1.yaml`
 }
 
+// ChooseNode defaults to the first shop.
+func (c *readyCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run probes the node's health endpoint.
 func (c *readyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	file, err := c.ReadConfig()

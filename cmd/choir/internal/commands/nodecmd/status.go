@@ -55,6 +55,9 @@ If the node is not running, the command reads the node's directory.
 Example: choir node status --config n1.yaml`
 }
 
+// ChooseNode defaults to the first shop.
+func (c *statusCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseFirst(t) }
+
 // Run shows the node's status.
 func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	file, err := c.ReadConfig()

@@ -33,6 +33,8 @@ used from the next round on. Each predicted row produces one example, or one for
 basket. The node keeps the last 100,000 predictions for 24 hours, and loses them when it restarts.
 If the node no longer has the prediction, pass the inputs again.
 
+In a choir up directory with several shops, add --node NAME, here and to choir predict.
+
 Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 }
 

@@ -81,7 +81,7 @@ func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) 
 	if err == nil && localnode.NeedsShopRows(s.Schema) {
 		return nil, unnamed
 	}
-	_ = c.Flag.ChooseNode(t) // only names the default node, and cannot fail
+	_ = c.ChooseFirst(t) // only names the default node, and cannot fail
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ here until you pass the new machine's confirmation code to --finish. See docs/ho
 Example: choir node move --node north`
 }
 
-// ChooseNode refuses to default to the first shop, because a move cannot be undone.
+// ChooseNode also counts the shops that shops.yaml no longer lists, because a move cannot be undone.
 func (c *MoveCommand) ChooseNode(t *cli.Terminal) error {
 	if shops, _ := c.LocalShops(); len(shops) > 1 {
 		return usererr.Usage("this directory has several shops", "select one with --node NAME")
