@@ -40,6 +40,28 @@ func (f Folder) Started() bool {
 	return exists(f.Path(shopsfile.Name)) && exists(f.CoordinatorConfig())
 }
 
+// CheckNotAJob refuses to create a federation in a directory that holds a job of an enclosing one.
+// Its nodes would keep copies of the rows that the other federation's erasures do not reach.
+func (f Folder) CheckNotAJob() error {
+	dir, err := filepath.Abs(string(f))
+	if err != nil || f.Started() {
+		return err
+	}
+	for above := dir; above != filepath.Dir(above); {
+		above = filepath.Dir(above)
+		listed, _ := shopsfile.ReadFile(above) // most directories have no such file
+		for _, job := range listed.Jobs {
+			if filepath.Dir(filepath.Join(above, job)) == dir {
+				return usererr.WithHint(
+					fmt.Errorf("%s is a job of the federation in %s", job, above),
+					"run choir up "+cli.ShellQuote(above)+"; for a separate federation, move "+
+						cli.ShellQuote(dir)+" out of that directory")
+			}
+		}
+	}
+	return nil
+}
+
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil

@@ -78,6 +78,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 	if err := d.folder.CheckOriginal(); err != nil {
 		return err
 	}
+	if err := d.folder.CheckNotAJob(); err != nil {
+		return err
+	}
 	if err := d.checkReachable(c.Address); err != nil {
 		return err
 	}
