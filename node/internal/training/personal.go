@@ -93,7 +93,9 @@ func (c *StrategyState) savePart(p statePart, job string, round uint64, after []
 	return c.writePart(p, job, round, before, after)
 }
 
-func (c *StrategyState) writePart(p statePart, job string, round uint64, before, after []byte) error {
+func (c *StrategyState) writePart(
+	p statePart, job string, round uint64, before, after []byte,
+) error {
 	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
 	if err := c.write(p.previousFile(job), previous); err != nil {
 		return err
