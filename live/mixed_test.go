@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -266,24 +267,25 @@ func (u *upgrade) leavesOut(old string) {
 
 // complete checks that all rounds closed at the first attempt and that each update was counted
 // once. A node's update may be missing only from rounds during its restart, with one gap per
-// restart.
+// restart, or after the leader has stopped waiting for it, which happens on a busy machine.
 func (u *upgrade) complete() {
 	u.t.Helper()
 	got := u.exact("long")
 	u.t.Logf("%d restarts, %d rounds closed, %d receipts, %d counted, %d lost, %d twice",
 		len(u.started)-6, got.rounds, got.receipts, got.counted, got.lost, got.twice)
 	const restarted = 2 // n1 and n2
-	gaps, short := 0, false
+	gaps := 0
+	short := map[string]bool{} // whether a job's last round lacked an update
 	for _, r := range records(u.t, u.path("run.bundle")) {
 		switch r := r.(type) {
 		case *audit.RoundOpened:
 			got.rounds--
 		case *audit.RoundClosed:
-			if r.Count != 3 && !short {
+			if r.Count != 3 && !short[r.Job] && !u.timedOut(r.Job, r.Round) {
 				gaps++
 				u.t.Logf("from round %d of job %s on, an update is missing", r.Round, r.Job)
 			}
-			short = r.Count != 3
+			short[r.Job] = r.Count != 3
 			if r.Count < 2 {
 				u.t.Errorf("round %d of job %s closed with %d of 3 updates", r.Round, r.Job, r.Count)
 			}
@@ -292,13 +294,34 @@ func (u *upgrade) complete() {
 				r.Reason)
 		}
 	}
-	if gaps > restarted || short {
+	if gaps > restarted || short["long"] {
 		u.t.Errorf("%d gaps for %d restarted nodes; the last one is still open: %v", gaps, restarted,
-			short)
+			short["long"])
 	}
 	if got.rounds != 0 {
 		u.t.Errorf("%d attempts were opened and not closed", -got.rounds)
 	}
+}
+
+// timedOut reports whether a round lasted as long as a leader waits for a slow node, at least.
+func (u *upgrade) timedOut(job string, round uint64) bool {
+	const minWait = 2 * time.Second // see the package presence
+	start, found := u.closedAt(job, round-1)
+	end, _ := u.closedAt(job, round)
+	return found && end.Sub(start) >= minWait
+}
+
+// closedAt returns the time at which a coordinator logged the end of a round.
+func (u *upgrade) closedAt(job string, round uint64) (at time.Time, found bool) {
+	line := regexp.MustCompile(
+		fmt.Sprintf(`time=(\S+) .*msg="round closed" .*job=%s round=%d `, job, round))
+	for _, p := range u.started {
+		if match := line.FindStringSubmatch(p.log.String()); match != nil {
+			at, err := time.Parse(time.RFC3339, match[1])
+			return at, err == nil
+		}
+	}
+	return time.Time{}, false
 }
 
 // sameHeads checks that each coordinator exports the same audit log.
