@@ -167,6 +167,7 @@ func (r *Round) TrainingStatus(labelTask task.Task) *choirv1.EvaluationSum {
 			&choirv1.Figure{Key: "auc_within_nodes", Title: "AUC within nodes", Millionths: e.Metric})
 	}
 	out.Figures = append(out.Figures,
-		&choirv1.Figure{Key: "loss_saved", Title: "loss below a constant's", Millionths: e.LossGain})
+		&choirv1.Figure{Key: "loss_saved", Title: "loss reduction over a constant",
+			Millionths: e.LossGain})
 	return out
 }

@@ -117,16 +117,11 @@ func (c *console) job(r *http.Request, s *state.State) (view, error) {
 
 // addObstacles adds why the job waits or has ended, and the nodes and rows that it cannot use.
 func (c *console) addObstacles(r *http.Request, s *state.State, j *state.Job, b *jobBody) {
-	b.Notice = noticeOf(s, j)
-	if source, ok := c.source.(Waiting); ok {
-		reason, out := source.Waiting(r.Context(), j.Name)
-		if reason != nil && reason.String() != s.Why(j).String() {
-			b.Notice = reason.Advice()
-		}
-		b.LeftOutPager = pageBy(r, "excluded", runRows, len(out))
-		for _, node := range pageSlice(b.LeftOutPager, slices.Sorted(maps.Keys(out))) {
-			b.LeftOut = append(b.LeftOut, exclusion{node, out[node].Advice()})
-		}
+	notice, out := c.obstacles(r, s, j)
+	b.Notice = shorten(notice)
+	b.LeftOutPager = pageBy(r, "excluded", runRows, len(out))
+	for _, node := range pageSlice(b.LeftOutPager, slices.Sorted(maps.Keys(out))) {
+		b.LeftOut = append(b.LeftOut, exclusion{node, out[node].Advice()})
 	}
 	if source, ok := c.source.(schemaFitSource); ok {
 		b.Notes = append(b.Notes, source.Fit(r.Context(), s, j)...)
@@ -135,11 +130,29 @@ func (c *console) addObstacles(r *http.Request, s *state.State, j *state.Job, b 
 		b.Notes = append(b.Notes[:runRows],
 			advice.New(advice.Choir("job show JOB", j.Name), " lists ", more, " more"))
 	}
-	b.Notice = shorten(b.Notice)
 	for i, note := range b.Notes {
 		b.Notes[i] = shorten(note)
 	}
 }
+
+// obstacles is like noticeOf, but also asks the coordinators what the job waits for, and which
+// online nodes it leaves out.
+func (c *console) obstacles(
+	r *http.Request, s *state.State, j *state.Job,
+) (notice advice.Text, leftOut map[string]*reasons.Reason) {
+	source, ok := c.source.(Waiting)
+	if !ok {
+		return noticeOf(s, j), nil
+	}
+	reason, leftOut := source.Waiting(r.Context(), j.Name)
+	if reason != nil && reason.String() != s.Why(j).String() {
+		return reason.Advice(), leftOut
+	}
+	return noticeOf(s, j), leftOut
+}
+
+// mayWait reports whether a job or a run in this state can be waiting for nodes.
+func mayWait(shown string) bool { return shown == state.JobQueued || shown == state.JobRunning }
 
 // shorten cuts a text after maxNote characters of prose.
 func shorten(t advice.Text) advice.Text {

@@ -24,7 +24,7 @@ type jobsBody struct {
 	Pager pager
 }
 
-func jobs(r *http.Request, s *state.State) (view, error) {
+func (c *console) jobs(r *http.Request, s *state.State) (view, error) {
 	all := s.ListedJobs()
 	b := jobsBody{Pager: pageBy(r, "from", runRows, len(all))}
 	for _, name := range pageSlice(b.Pager, all) {
@@ -40,7 +40,11 @@ func jobs(r *http.Request, s *state.State) (view, error) {
 			row.Release = r.Version
 			row.Restores = r.From
 		}
-		if notice := noticeOf(s, j); row.Latest.Reason == "" || j.Halted != "" ||
+		notice := noticeOf(s, j)
+		if mayWait(row.State) {
+			notice, _ = c.obstacles(r, s, j)
+		}
+		if row.Latest.Reason == "" || j.Halted != "" ||
 			!strings.Contains(notice.String(), row.Latest.Reason) {
 			row.Notice = shorten(notice)
 		}

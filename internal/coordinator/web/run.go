@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/advice"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/runs"
 	"choir.example/internal/present/theme"
@@ -23,6 +24,7 @@ import (
 type runBody struct {
 	runs.Run
 	Job, Model    string
+	Notice        advice.Text // what keeps an unfinished run from training
 	Tiles         []theme.Fact
 	Charts        []template.HTML
 	Columns       []metricValue // provides the headings of the attempts' metrics
@@ -48,7 +50,7 @@ type incidentRow struct {
 	Node, Reason string
 }
 
-func run(r *http.Request, s *state.State) (view, error) {
+func (c *console) run(r *http.Request, s *state.State) (view, error) {
 	j, spec, err := requestedJob(r, s)
 	if err != nil {
 		return view{}, err
@@ -64,6 +66,10 @@ func run(r *http.Request, s *state.State) (view, error) {
 		Pager:   pageBy(r, "from", runRows, len(attempts)),
 		Dropped: found[0].ToAttempt - found[0].FromAttempt - uint64(len(attempts))}
 	b.Tiles = runTiles(b.Run)
+	if mayWait(b.Outcome) {
+		notice, _ := c.obstacles(r, s, j)
+		b.Notice = shorten(notice)
+	}
 	if e := latestEvaluation(attempts); e.Examples > 0 {
 		b.Columns = roundMetrics(labelTask, e)
 	}

@@ -248,6 +248,22 @@ func TestJobPageSaysWhoIsLeftOut(t *testing.T) {
 		"1 node is excluded", "n4</a></dt><dd>the node has no data")
 }
 
+func TestEveryPageOfAWaitingJobSaysThatItWaits(t *testing.T) {
+	f := site(t)
+	for _, target := range []string{"/jobs", "/jobs/purchase", "/jobs/purchase/runs/1"} {
+		never(t, page(t, f, target), "waits for nodes")
+		want(t, page(t, attending{f}, target), "waits for nodes")
+	}
+}
+
+func TestTheCurveOfAMaskedNetworkIsNotCalledALoss(t *testing.T) {
+	f := site(t)
+	for _, r := range f.state.Jobs["purchase"].Rounds[:2] {
+		r.Estimates = []state.Estimate{{Nodes: 3, LossGain: 95_000}}
+	}
+	want(t, page(t, f, "/jobs/purchase/runs/1"), "Loss reduction over a constant")
+}
+
 // trying is a source with a canary release.
 type trying struct{ fixed }
 
