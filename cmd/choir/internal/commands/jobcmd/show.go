@@ -212,16 +212,18 @@ func (v *jobView) printRuns(out io.Writer) error {
 	return err
 }
 
+// hasMetricsWithinNodes reports whether a round's metrics are means over nodes instead of pooled,
+// as in a masked network.
+func (r roundView) hasMetricsWithinNodes() bool {
+	return r.Metrics.First() != nil && r.Metrics.Examples == 0
+}
+
 // printRounds prints a table with one row per attempt. The columns for times, groups and trainer
 // metrics appear only if the job has such data.
 func (v *jobView) printRounds(out io.Writer) error {
 	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED",
 		"POOLED VALIDATION BEFORE"}
-	withinNodes := func(r roundView) bool {
-		return r.Metrics.First() != nil &&
-			r.Metrics.Examples == 0
-	}
-	if slices.ContainsFunc(v.Rounds, withinNodes) {
+	if slices.ContainsFunc(v.Rounds, roundView.hasMetricsWithinNodes) {
 		head[len(head)-1] = "VALIDATION BEFORE"
 	}
 	timed := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Time != nil })

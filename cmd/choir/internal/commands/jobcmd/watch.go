@@ -157,7 +157,11 @@ func (w *watcher) print(v jobView) error {
 			line += fmt.Sprintf(", %d rejected", r.Rejected)
 		}
 		if f := r.Metrics.First(); f != nil {
-			line += fmt.Sprintf(", pooled validation %s %s before the round", f.Title, metricfmt.Text(f))
+			rows := "pooled validation"
+			if r.hasMetricsWithinNodes() {
+				rows = "validation"
+			}
+			line += fmt.Sprintf(", %s %s %s before the round", rows, f.Title, metricfmt.Text(f))
 		}
 		if text := r.Metrics.OfTrainers(); text != "" {
 			line += "; trainers: " + text

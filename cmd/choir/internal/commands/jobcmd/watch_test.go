@@ -50,6 +50,25 @@ j: running
 	}
 }
 
+func TestWatchCallsOnlyPooledMetricsPooled(t *testing.T) {
+	for examples, want := range map[float64]string{
+		0:   "updates, validation AUC 0.750 before",
+		100: "updates, pooled validation AUC 0.750 before",
+	} {
+		var out strings.Builder
+		w := watcher{out: &out, printed: map[[2]uint64]bool{}}
+		round := roundView{Round: 1, Attempt: 1, Kind: "train", State: "closed"}
+		round.Metrics.Examples = examples
+		round.Metrics.Figures = []*choirv1.Figure{{Key: "auc", Title: "AUC", Millionths: 750_000}}
+		if err := w.print(jobView{Name: "j", State: "running", Rounds: []roundView{round}}); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("printed %q, want %q", &out, want)
+		}
+	}
+}
+
 func TestWatchNamesEachNewRelease(t *testing.T) {
 	var out strings.Builder
 	w := watcher{out: &out}
