@@ -235,7 +235,8 @@ func (s statement) String() string {
 		line("protection", j.Protection)
 		if len(j.AlertCodes) > 0 {
 			line("alert codes", strings.Join(j.AlertCodes, ", ")+" (open alerts are reported with "+
-				"their table or model, and nothing else; report: false stops them)")
+				"their table or model, and nothing else; report: false stops them, and a node that was "+
+				"masked before version 7 sends them only with alert_codes: true)")
 		}
 		if j.MinimumCohort > 0 {
 			line("minimum cohort", format.Count(j.MinimumCohort, "node"))
