@@ -199,14 +199,15 @@ func TestLiveMetricScoresTheFirstServedPrediction(t *testing.T) {
 	})
 }
 
-func TestMostlyOpenPeriodsHaveNoVerdict(t *testing.T) {
+func TestMostlyOpenPeriodsHaveNoMetric(t *testing.T) {
 	withOrderShop(t, "", func(t *testing.T, s *orderShop) {
 		s.predict(0, 1000)
 		s.close(0, 1000, func(i int) bool { return i%5 < 2 })
 		h, c := s.live.Headline("y"), s.live.Condition("y")
-		if h.OpenShare != .6 || h.Verdict != scorecard.TooFewRows || c.Values != nil {
+		if h != nil || c.Values != nil {
 			t.Errorf("%v; reported %v", h, c)
 		}
+		s.wantStatus("400 rows: waiting for outcomes; 60 % still open")
 		time.Sleep(72 * time.Hour) // the remaining outcomes have only one class
 		s.close(0, 1000, nil)
 		h, c = s.live.Headline("y"), s.live.Condition("y")
@@ -386,12 +387,44 @@ func TestADayOfTheLogIsReportedOnceItIsFinished(t *testing.T) {
 				}
 			}
 			time.Sleep(24 * time.Hour)
-			s.close(0, 1000, nil)
-			if c := s.live.Condition("y"); len(c.Days) != 1 || s.live.Headline("y").Rows != 1000 {
+			s.close(0, 1000, nil) // the reported value lacks these outcomes, and cannot be corrected
+			if c := s.live.Condition("y"); len(c.Days) != 0 || s.live.Headline("y").Rows != 1000 {
 				t.Error(c)
 			}
 		})
 	}
+}
+
+// A third of the cancellations arrive after eight days. Three orders of each day never close.
+func TestTheLogLearnsHowLateOutcomesAre(t *testing.T) {
+	withOrderShop(t, "", func(t *testing.T, s *orderShop) {
+		isPrompt := func(i int) bool { return i%15 != 0 }
+		wantAfter := func(days time.Duration, rows ...uint32) {
+			t.Helper()
+			time.Sleep(days * 24 * time.Hour)
+			s.live.Refresh(t.Context())
+			if c := s.live.Condition("y"); !slices.Equal(c.Rows, rows) {
+				t.Errorf("reported metrics of %v rows; want %v", c.Rows, rows)
+			}
+		}
+		s.predict(0, 303)
+		s.close(0, 300, isPrompt)
+		wantAfter(0) // 92 % have an outcome, but nothing is known about the others
+		if h := s.live.Headline("y"); h != nil {
+			t.Error(h)
+		}
+		wantAfter(4, 280)
+		wantAfter(4, 280)
+		s.close(0, 300, nil)
+		wantAfter(0)
+
+		s.predict(600, 903)
+		s.close(600, 900, isPrompt)
+		wantAfter(4)
+		wantAfter(4)
+		s.close(600, 900, nil)
+		wantAfter(2, 300)
+	})
 }
 
 func TestOneLoggedFileDoesNotEndMonitoring(t *testing.T) {

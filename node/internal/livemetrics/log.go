@@ -94,6 +94,7 @@ func (w *Monitor) measureLog(ctx context.Context, g *scorer, rows *examples.Read
 		}
 	}
 	h.setLog(next)
+	h.withdrawIncomplete()
 	h.noteRemovedInputs(j, g.release.Schema)
 	return cmp.Or(h.addLoggedPoint(j, dayOf(table.Now())), err, j.damage)
 }

@@ -47,9 +47,9 @@ func (j *joinedLog) samplePairs(
 	}
 	pairs = map[position]pair{}
 	// Read the finished periods first, because early outcomes may all have one label.
-	isFinished := func(p loggedPeriod) bool { return !p.Finished.IsZero() }
+	isFinished := func(p loggedPeriod) bool { return !p.isUnfinished() }
 	ordered := slices.Concat(slices.DeleteFunc(slices.Clone(periods), isFinished),
-		slices.DeleteFunc(slices.Clone(periods), func(p loggedPeriod) bool { return !isFinished(p) }))
+		slices.DeleteFunc(slices.Clone(periods), loggedPeriod.isUnfinished))
 	for _, p := range slices.Backward(ordered) {
 		release := j.schemaOf(p.source)
 		err := j.each(p.source, func(_ *predictionlog.Header, e *predictionlog.Entry) {

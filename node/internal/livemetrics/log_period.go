@@ -3,15 +3,16 @@ package livemetrics
 import (
 	"math"
 	"math/bits"
+	"slices"
 	"time"
 
 	"choir.example/internal/data/predictionlog"
 )
 
-// Early outcomes are not typical, so a period raises alerts and is reported only once it is finished.
-// That needs finishedShare of its outcomes. Some keys never get one, such as those of abandoned
-// checkouts, so a period also finishes when no outcome has arrived for quietTime or, if it is mostly
-// open, for abandonedTime.
+// Early outcomes are not typical, so a period counts only once it is finished. Some keys never get
+// an outcome, such as those of abandoned checkouts. A period with open predictions thus waits as long
+// as the log's outcomes have taken; see arrivalSpan. It also needs finishedShare of its outcomes, or
+// none must have arrived for quietTime or, if it is mostly open, for abandonedTime.
 const (
 	finishedShare            = .9
 	quietTime, abandonedTime = 3 * day, 14 * day
@@ -29,51 +30,77 @@ type loggedPeriod struct {
 	// Digest changes with the outcomes and their rows. Scoring is slow, so it is repeated only then.
 	Digest uint64 `json:"digest,omitempty"`
 
-	source                                     predictionlog.Period
-	lastPrediction, lastOutcome, sumOfArrivals int64 // Unix times
+	source        predictionlog.Period
+	closedByClass classCounts
+	// Unix times
+	lastPrediction, firstOutcome, lastOutcome, sumOfArrivals int64
 }
 
-func (p loggedPeriod) isMostlyOpen() bool { return p.Open > p.Closed && p.Finished.IsZero() }
+func (p loggedPeriod) isUnfinished() bool { return p.Finished.IsZero() }
 
 // summarise returns the log's periods without their scores.
 func (j *joinedLog) summarise() []loggedPeriod {
 	all := make([]loggedPeriod, len(j.periods))
 	for i := range j.outcomes {
 		if o := &j.outcomes[i]; !o.repeat {
-			all[o.period].add(o)
+			all[o.period].add(o, j.classOf(o))
 		}
 	}
+	now := j.table.Now()
+	began := now.Unix()
+	for _, p := range all {
+		if p.Closed > 0 {
+			began = min(began, p.firstOutcome)
+		}
+	}
+	span := j.arrivalSpan(all)
 	for i, of := range j.periods {
-		all[i].source, all[i].Day, all[i].Release = of, of.Day, of.Release
-		all[i].setDays(j.table.Now())
+		p := &all[i]
+		p.source, p.Day, p.Release = of, of.Day, of.Release
+		// A new log has not yet shown how late its outcomes are.
+		p.setDays(now, latest(of.Day.Add(day), time.Unix(p.firstOutcome, 0).Add(span),
+			time.Unix(began, 0).Add(quietTime)))
 	}
 	return all
 }
 
-func (p *loggedPeriod) add(o *outcome) {
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+// knownAt returns the Unix time from which a closed prediction had an outcome.
+func (o *outcome) knownAt() int64 { return max(o.firstArrived, o.predicted) }
+
+func (p *loggedPeriod) add(o *outcome, class int) {
 	p.lastPrediction = max(p.lastPrediction, o.predicted)
 	if o.arrived == 0 {
 		p.Open++
 		return
 	}
-	at := max(o.firstArrived, o.predicted)
+	at := o.knownAt()
+	if p.Closed == 0 || at < p.firstOutcome {
+		p.firstOutcome = at
+	}
 	p.Closed, p.lastOutcome, p.sumOfArrivals = p.Closed+1, max(p.lastOutcome, at), p.sumOfArrivals+at
+	p.closedByClass[class]++
 	p.Digest += (uint64(o.key) | 1) * (bits.ReverseBytes64(math.Float64bits(o.label)) + uint64(o.arrived))
 }
 
-func (p *loggedPeriod) setDays(now time.Time) {
+// setDays sets p.Known and p.Finished. Open predictions may get an outcome at least until `expected`.
+func (p *loggedPeriod) setDays(now, expected time.Time) {
 	if p.Closed == 0 {
 		return
 	}
 	p.Known = dayOf(time.Unix(p.sumOfArrivals/p.Closed, 0))
-	quiet := time.Unix(p.lastOutcome, 0).Add(quietTime)
-	if p.isMostlyOpen() {
-		quiet = time.Unix(p.lastOutcome, 0).Add(abandonedTime)
-	}
-	switch {
-	case float64(p.Closed) >= finishedShare*float64(p.Open+p.Closed):
+	if p.Open == 0 {
 		p.Finished = p.Known
-	case now.After(quiet):
-		p.Finished = dayOf(quiet)
+		return
+	}
+	end := p.Known
+	if p.Open > p.Closed {
+		end = time.Unix(p.lastOutcome, 0).Add(abandonedTime)
+	} else if float64(p.Closed) < finishedShare*float64(p.Open+p.Closed) {
+		end = time.Unix(p.lastOutcome, 0).Add(quietTime)
+	}
+	if end = latest(end, expected); !now.Before(end) {
+		p.Finished = dayOf(end)
 	}
 }

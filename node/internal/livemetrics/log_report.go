@@ -6,11 +6,10 @@ import (
 	"time"
 
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/eval/scorecard"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-func (h history) isSettled(p loggedPeriod) bool { return !p.Finished.IsZero() && p.Release >= h.Fixed }
+func (h history) isSettled(p loggedPeriod) bool { return !p.isUnfinished() && p.Release >= h.Fixed }
 
 // settled returns the periods that may raise a quality alert, by the day on which they finished.
 func (h history) settled() (all []Period) {
@@ -28,12 +27,14 @@ func (h history) settled() (all []Period) {
 }
 
 // addLoggedPoint is addPoint for the predictions of settled periods that no earlier point includes.
-// Outcomes that come after their point are never reported, because they are not typical either.
+// Outcomes that come after their point are never reported, because they are not typical either; see
+// withdrawIncomplete.
 func (h *history) addLoggedPoint(j *joinedLog, today time.Time) error {
 	if !h.Log.InUse || !today.After(h.LastPointDay) {
 		return nil
 	}
-	next, reported := point{Day: today}, map[string]int64{}
+	next := point{Day: today, Unclosed: map[string]classCounts{}}
+	reported := map[string]int64{}
 	for _, whole := range h.Log.Periods {
 		id := whole.source.Prefix()
 		until := h.Reported[id]
@@ -48,9 +49,15 @@ func (h *history) addLoggedPoint(j *joinedLog, today time.Time) error {
 		if err != nil {
 			return err
 		}
-		if p.Shared.Weight > 0 {
-			next = point{today, next.Score.Plus(p.Shared), p.Release, next.Card.plus(p.reported)}
-			reported[id] = whole.lastPrediction
+		if p.Shared.Weight == 0 {
+			continue
+		}
+		next.Score = next.Score.Plus(p.Shared)
+		next.Card = next.Card.plus(p.reported)
+		next.Release = p.Release
+		reported[id] = whole.lastPrediction
+		if whole.Open > 0 {
+			next.Unclosed[id] = whole.closedByClass
 		}
 	}
 	if next.Score.Sufficient() {
@@ -60,8 +67,7 @@ func (h *history) addLoggedPoint(j *joinedLog, today time.Time) error {
 	return nil
 }
 
-// loggedHeadline returns the result of the recent logged predictions, or nil for too few. Early
-// outcomes are not typical, so mostly open periods count only if there are no others.
+// loggedHeadline returns the result of the recently finished periods, or nil for too few outcomes.
 func (h history) loggedHeadline(now time.Time) *livequality.Headline {
 	of := func(some []loggedPeriod) *livequality.Headline {
 		periods, open, closed := countOutcomes(some)
@@ -72,17 +78,11 @@ func (h history) loggedHeadline(now time.Time) *livequality.Headline {
 		}
 		return line
 	}
-	closed := slices.DeleteFunc(h.Log.recent(now), loggedPeriod.isMostlyOpen)
-	sinceFix := slices.DeleteFunc(slices.Clone(closed),
+	finished := slices.DeleteFunc(slices.Clone(h.Log.Periods),
+		func(p loggedPeriod) bool { return p.isUnfinished() || now.Sub(p.Finished) > laterDays*day })
+	sinceFix := slices.DeleteFunc(slices.Clone(finished),
 		func(p loggedPeriod) bool { return p.Release < h.Fixed })
-	if line := cmp.Or(of(sinceFix), of(closed)); line != nil {
-		return line
-	}
-	line := of(h.Log.recent(now))
-	if line != nil {
-		line.Verdict, line.Worse = scorecard.TooFewRows, false
-	}
-	return line
+	return cmp.Or(of(sinceFix), of(finished))
 }
 
 func (l logResults) addInputs(m *choirv1.ModelCondition) {

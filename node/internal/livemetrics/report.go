@@ -17,6 +17,8 @@ type point struct {
 	Score   livequality.Score `json:"score"`
 	Release uint64            `json:"release"` // release served on that day
 	Card    sharedCard        `json:"card,omitzero"`
+	// Unclosed has the outcomes of each logged period that still had open predictions.
+	Unclosed map[string]classCounts `json:"unclosed,omitempty"`
 }
 
 // pendingWith adds the score of period p to the score that has not been reported yet (h.Pending),
@@ -31,7 +33,8 @@ func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld || h.Log.InUse {
 		return h.Pending
 	}
-	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release, h.Pending.Card.plus(p.reported)}
+	return point{Day: p.Day, Score: h.Pending.Score.Plus(p.Shared), Release: p.Release,
+		Card: h.Pending.Card.plus(p.reported)}
 }
 
 // Withhold permanently stops the node from sending a model's live metrics to the coordinators. It

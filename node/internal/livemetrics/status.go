@@ -30,7 +30,8 @@ type Quality struct {
 }
 
 // Day holds the metrics for one day's logged predictions or imported rows; see LogStatus.InUse.
-// The `Shared` field is the federated model's metric. A metric is nil if it is undefined.
+// The `Shared` field is the federated model's metric. A metric is nil if it is undefined, or while the
+// day waits for outcomes.
 type Day struct {
 	Day     time.Time `json:"day"`     // start of the day in UTC
 	Release uint64    `json:"release"` // last release served on that day
@@ -66,18 +67,25 @@ func (h history) days() (all []Day) {
 	periods := slices.SortedStableFunc(slices.Values(h.all()),
 		func(a, b Period) int { return a.Day.Compare(b.Day) })
 	open := map[int64]int64{}
+	waiting := map[int64]bool{}
 	if h.Log.InUse {
 		periods, _, _ = countOutcomes(h.Log.Periods)
 		for _, p := range h.Log.Periods {
 			open[p.Day.Unix()] += p.Open
+			waiting[p.Day.Unix()] = waiting[p.Day.Unix()] || p.isUnfinished()
 		}
 	}
 	var sum Period
 	for i, p := range periods {
 		sum = sum.plus(p)
 		if i+1 == len(periods) || !periods[i+1].Day.Equal(p.Day) {
-			all = append(all, Day{p.Day, p.Release, sum.Shared.Rows, sum.Shared.Value(h.Metric),
-				sum.Personal.Value(h.Metric), sum.Baskets.metrics(), open[p.Day.Unix()]})
+			d := Day{Day: p.Day, Release: p.Release, Rows: sum.Shared.Rows, Baskets: sum.Baskets.metrics(),
+				Open: open[p.Day.Unix()]}
+			if !waiting[p.Day.Unix()] {
+				d.Shared = sum.Shared.Value(h.Metric)
+				d.Personal = sum.Personal.Value(h.Metric)
+			}
+			all = append(all, d)
 			sum = Period{}
 		}
 	}
@@ -112,6 +120,8 @@ func (d Day) String() string {
 	metrics := "too few rows to evaluate"
 	if d.Shared != nil {
 		metrics = "federated " + format.Metric(*d.Shared)
+	} else if d.Open > 0 {
+		metrics = "waiting for outcomes"
 	}
 	if d.Shared != nil && d.Personal != nil {
 		metrics += ", personal " + format.Metric(*d.Personal)

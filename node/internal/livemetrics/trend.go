@@ -20,7 +20,7 @@ func (h history) trend() (all []TrendPoint) {
 	periods := slices.Clone(h.all())
 	if h.Log.InUse {
 		periods, _, _ = countOutcomes(
-			slices.DeleteFunc(slices.Clone(h.Log.Periods), loggedPeriod.isMostlyOpen))
+			slices.DeleteFunc(slices.Clone(h.Log.Periods), loggedPeriod.isUnfinished))
 	}
 	periods = slices.DeleteFunc(periods,
 		func(p Period) bool { return p.Cards.Served.Weight == 0 && p.Baskets.Count == 0 })

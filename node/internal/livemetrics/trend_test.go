@@ -13,7 +13,7 @@ func TestTrendOfAProtectedNodeJoinsSmallDays(t *testing.T) {
 	}
 	logged := history{Metric: "auc", Log: logResults{InUse: true}}
 	for _, p := range h.Periods {
-		logged.Log.Periods = append(logged.Log.Periods, loggedPeriod{Period: p})
+		logged.Log.Periods = append(logged.Log.Periods, loggedPeriod{Period: p, Finished: p.Day})
 	}
 	logged.Log.Periods = append(logged.Log.Periods, loggedPeriod{Period: h.Periods[4], Open: 9})
 	for _, got := range [][]TrendPoint{h.trend(), logged.trend()} {
