@@ -257,13 +257,14 @@ def verdict(choir: str, c: Case, *flags: str) -> tuple[str, str]:
     """Imports the model, and returns how that went, with what choir said."""
     done = run(choir, "model", "export", str(c.file), "--schema", "schema.yaml", "--validation", "validation.csv",
                "--to", "model.safetensors", "--force", *flags)
+    if done.returncode and "may take another branch" in done.stderr:
+        return "refused for rounded thresholds", ""
     if done.returncode:
         return "refused", done.stderr
     said = [line for line in done.stderr.splitlines() if line.startswith("warning:")]
     if difference(choir, c) <= 1:
         return "right, with a warning" if said else "right", ""
-    suspects = c.suspects | {name for name in NUMBERS if any("scaler before the trees" in line for line in said)}
-    if not c.loses_link and any(name in line.split(": ")[1] for line in said for name in suspects):
+    if not c.loses_link and any(name in line.split(": ")[1] for line in said for name in c.suspects):
         return "wrong, and the column is named", ""
     if any("no better than chance" in line for line in said):
         return "wrong, and warned of as chance", ""

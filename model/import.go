@@ -35,8 +35,11 @@ type ONNXSource struct {
 	// Unmatched is called for each column that has categories which appear only in the model or
 	// only in the schema. It may be nil.
 	Unmatched func(column string, onlyModel, onlySchema []string)
-	// Warn is called if the file has unknown keys or an untested version, in which case predictions
-	// may differ from the original model's. It may be nil.
+	// Rounded is called if the converter has rounded constants that decide the branches of trees. The
+	// result then predicts as the graph does, but not always as the original model. It may be nil.
+	Rounded func(cause string)
+	// Warn is called if the file has unknown keys or an untested version, or if its import rests on an
+	// assumption. Predictions may then differ from the original model's. It may be nil.
 	Warn func(warning string)
 	// Dir is the directory from which the file's external data is read; nil disallows external
 	// data. Use the FS of an os.Root, so that symbolic links cannot escape the directory.
@@ -104,6 +107,12 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	m, err := networkFromImport(r, err)
 	if err != nil {
 		return nil, err
+	}
+	if from.Rounded != nil && r.Rounding != "" {
+		from.Rounded(r.Rounding)
+	}
+	if from.Warn != nil && r.Assumption != "" {
+		from.Warn(r.Assumption)
 	}
 	if from.Unmatched != nil {
 		for _, u := range r.Unmatched {

@@ -55,6 +55,10 @@ type Model struct {
 	MissingInputs map[string]float32
 
 	Unmatched []modelimport.UnmatchedCategories
+	// Rounding says why the graph's trees may differ from those that it was converted from, or is "".
+	Rounding string
+	// Assumption is a condition, unknown to the graph, without which they differ, or is "".
+	Assumption string
 }
 
 // Supports reports whether a graph uses the ai.onnx.ml domain and should therefore be imported by
@@ -100,7 +104,9 @@ type graphReader struct {
 	// number of features created so far; must not exceed maxFeatures
 	features int
 
-	unmatched []modelimport.UnmatchedCategories
+	unmatched  []modelimport.UnmatchedCategories
+	rounding   string
+	assumption string
 }
 
 // operator computes the output of node n from x, the value of its first non-constant input.
@@ -164,6 +170,8 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 		v.bias = v.bias[:1]
 	}
 	m.Classes, m.Unmatched = classesOf(g), r.unmatched
+	m.Rounding = r.rounding
+	m.Assumption = r.assumption
 	if m.Classes != nil && len(m.Classes) != max(len(v.bias), 2) {
 		err = cmp.Or(err, fmt.Errorf("the model outputs %d scores, which does not match its %d "+
 			"class labels",

@@ -305,3 +305,37 @@ func BenchmarkOneRow(b *testing.B) {
 		})
 	}
 }
+
+func TestRoundedThresholdsAreFound(t *testing.T) {
+	for name, want := range map[string]string{
+		"scaled-two": "is scaled before the trees", "columns-forest": "is scaled before the trees",
+		"lightgbm-two": "LightGBM's thresholds", "lightgbm-number": "LightGBM's thresholds",
+		"forest-two": "", "filled-forest-two": "", "xgboost-two": "", "columns-logistic": "",
+	} {
+		s := load(t, "testdata", name)
+		m, err := Import(s.graph(t), columnsOf(len(s.Rows[0])), s.numbers())
+		if err != nil || !strings.Contains(m.Rounding, want) || (m.Rounding == "") != (want == "") {
+			t.Errorf("%s: %q, %v; want %q", name, m.Rounding, err, want)
+		}
+	}
+}
+
+func TestBoostingFromSkl2onnxAssumesFloat32(t *testing.T) {
+	for _, s := range samples(t, "testdata") {
+		m, _ := Import(s.graph(t), columnsOf(len(s.Rows[0])), s.numbers())
+		isBoosted := strings.HasPrefix(s.name, "hist-") || strings.HasPrefix(s.name, "boosting-")
+		if (m.Assumption != "") != isBoosted {
+			t.Errorf("%s: %q", s.name, m.Assumption)
+		}
+	}
+}
+
+func TestAFeatureWithTwoValuesHasNoTies(t *testing.T) {
+	scaled := feature{steps: []step{{"Mul", 3}}}
+	imputed := feature{steps: []step{{opImpute, -1}, {"Mul", 3}}}
+	flag := Column{Boolean: true}
+	if !scaled.hasTwoValues(flag) || imputed.hasTwoValues(flag) || scaled.hasTwoValues(Column{}) ||
+		scaled.hasTwoValues(Column{Categories: []string{"a", "b", "c"}}) {
+		t.Fail()
+	}
+}

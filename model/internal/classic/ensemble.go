@@ -140,6 +140,7 @@ func (r *graphReader) splitsOf(n *onnxfile.Node, x value, modes []int64, values 
 		e.nodes[i] = treeNode{mode: mode(m), feature: int(features[i]), values: values[i : i+1],
 			missingGoesTrue: len(tracks) > 0 && tracks[i] != 0}
 	}
+	r.noteRounding(n, e)
 	return e, x.checkNumbers()
 }
 

@@ -24,7 +24,7 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 			"choir the file that save_model writes", err)
 	}
 	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes, MissingInputs: m.MissingInputs,
-		Unmatched: m.Unmatched}, err
+		Unmatched: m.Unmatched, Rounding: m.Rounding, Assumption: m.Assumption}, err
 }
 
 // importAny is like Import, but if the graph was made by skl2onnx, it first tries the converter for

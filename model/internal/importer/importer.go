@@ -55,6 +55,8 @@ type Result struct {
 	MissingInputs map[string]float32
 
 	Unmatched []modelimport.UnmatchedCategories
+	// See classic.Model.
+	Rounding, Assumption string
 
 	// outputBounds is a range that contains all of the model's outputs. It is set only for neural
 	// networks.

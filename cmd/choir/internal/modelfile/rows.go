@@ -25,7 +25,7 @@ type table struct {
 	mapping parity.InputMapping
 	// unmatched lists the categories that appear only in the model or only in the schema.
 	unmatched []modelimport.UnmatchedCategories
-	// untested describes the model file's unknown keys and untested version.
+	// untested describes the model file's unknown keys, untested version and assumptions.
 	untested []string
 }
 

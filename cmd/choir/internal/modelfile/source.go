@@ -117,7 +117,12 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 	// that each finding is listed once.
 	first := from
 	first.Warn = collect(&rows.untested, path)
+	var rounding string
+	first.Rounded = func(cause string) { rounding = cause }
 	m, found, err := readAndMatch(path, first)
+	if err == nil {
+		err = s.checkRounding(t.Err, path, rounding)
+	}
 	if err != nil {
 		return nil, table{}, err
 	}
@@ -127,7 +132,6 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 	} else if s.Codes == nil {
 		m, rows.mapping.Codes = s.inferCodes(t, path, from, m, rows)
 	}
-	warnOfScaling(t.Err, path, m.Schema)
 	if !IsONNX(path) {
 		err = s.checkClassOrder(schema.LabelColumn())
 	}

@@ -1,7 +1,6 @@
 package modelfile
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -17,33 +16,20 @@ import (
 	"choir.example/model"
 )
 
-// warnOfScaling warns about a pipeline that scales numeric columns before a tree ensemble. The
-// scaler rounds differently in ONNX than in scikit-learn, so a value at a split threshold may take
-// the other branch. Comparing the two models' predictions on sample rows can miss such rare cases.
-func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
-	if s.Inputs() != schemas.InputsRawNaN || !IsONNX(path) {
-		return
+// checkRounding refuses trees whose graph may take other branches than the original model, for the
+// given cause. Matching predictions do not settle that, because the validation rows may lack the few
+// values that lie on a threshold.
+func (s Source) checkRounding(w io.Writer, path, cause string) error {
+	const effect = "a value on a threshold may take another branch than in the original model"
+	switch {
+	case cause == "":
+	case s.AsIs:
+		fmt.Fprintf(w, "note: %s: %s: %s\n", path, effect, cause)
+	default:
+		return usererr.WithHint(fmt.Errorf("%s: %s: %s", path, effect, cause),
+			"to accept the predictions that the file gives in onnxruntime, add --as-is")
 	}
-	file, _ := readAtMost(path, model.MaxONNX) // the import has already read this file without error
-	before, _, _ := bytes.Cut(file, []byte("TreeEnsemble"))
-	// Search the raw ONNX file for a Scaler or Mul operator before the trees. In the protobuf
-	// encoding, an operator's name follows the tag 0x22 (field 4) and the name's length.
-	if !bytes.Contains(before, []byte("\x22\x06Scaler")) &&
-		!bytes.Contains(before, []byte("\x22\x03Mul")) {
-		return
-	}
-	var numbers []string
-	for _, c := range s.Columns {
-		if c.Kind == schemas.Numeric && c.Name != s.Label {
-			numbers = append(numbers, c.Name)
-		}
-	}
-	if numbers != nil {
-		fmt.Fprintf(w, "warning: %s: the scaler before the trees rounds differently in ONNX. A value "+
-			"exactly at a split threshold may therefore take the other branch. To avoid this, train "+
-			"the model without the scaler; trees do not need it\n",
-			parity.FormatColumns(numbers))
-	}
+	return nil
 }
 
 // checkClassOrder refuses a schema that may list the classes in a different order than an XGBoost or
