@@ -36,12 +36,6 @@ func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	return eval.Measure(logits, classes, y)
 }
 
-// Reported builds an Evaluation from results that another program reported: the number of examples,
-// the number of correct predictions, and the mean loss.
-func Reported(examples, correct int, loss float64) Evaluation {
-	return eval.Reported(examples, correct, loss)
-}
-
 // LossOfAUCWithin reports whether the AUC of e is at least the AUC of ref minus a tolerance. ppm is
 // the tolerance in millionths. The comparison uses exact integer arithmetic. It returns false if
 // either evaluation has no positive or no negative examples.

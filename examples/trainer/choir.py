@@ -1917,9 +1917,11 @@ def _evaluate(adapter, file, rows, task):
     except (TypeError, ValueError):
         raise ValueError(f"the evaluator returned {result!r:.60}; return three values: the number of examples, "
                          "the number of correct predictions (or None) and the mean loss") from None
-    if not math.isfinite(loss):
+    no_loss = loss is None and isinstance(adapter, _Flower)
+    if not no_loss and not math.isfinite(loss):
         raise ValueError(f"the loss is {loss}; expected a finite number")
-    reply = {"examples": _count(examples, "examples"), "has_correct": correct is not None, "loss": float(loss)}
+    reply = {"examples": _count(examples, "examples"), "has_correct": correct is not None}
+    reply.update({"no_loss": True} if no_loss else {"loss": float(loss)})
     if isinstance(correct, _Accuracy):
         reply.update(accuracy=float(correct), correct=round(correct * reply["examples"]))
     elif correct is not None:

@@ -71,13 +71,6 @@ func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	return e
 }
 
-// Reported builds an Evaluation from the counts and the mean loss that an external program
-// measured.
-func Reported(examples, correct int, loss float64) Evaluation {
-	return Evaluation{Examples: int64(examples), Correct: int64(correct),
-		Loss: int64(min(loss, MaxCrossEntropy) * LossUnit * float64(examples))}
-}
-
 // count adds one example to the evaluation.
 func (e *Evaluation) count(logits []float32, target float32) {
 	e.Examples++

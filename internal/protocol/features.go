@@ -258,6 +258,9 @@ const (
 	ReleaseGate Feature = V7
 	// TrainerCode lets a job, its terms and its models name the code of their external trainer.
 	TrainerCode Feature = V7
+	// TrainerEvaluations lets the evaluation of a trainer's own data omit its accuracy or loss, or
+	// have a loss above 64.
+	TrainerEvaluations Feature = V7
 	// Differences lets a masked network stop early and release without complete fixed sets.
 	Differences Feature = V7
 	// AlertCodes lets masked nodes report their alerts as codes, and end a table's silence.

@@ -59,7 +59,7 @@ func CheckCounts(e *model.Evaluation, limit int64) error {
 	if e.Correct < 0 || e.Correct > e.Examples {
 		return fmt.Errorf("%d correct of %d examples", e.Correct, e.Examples)
 	}
-	if e.Loss < 0 || e.Loss > e.Examples<<26 {
+	if !isLossInRange(e, limit) {
 		return fmt.Errorf("the loss sum %d is outside the range of 0 to 64 nats per example", e.Loss)
 	}
 	return nil

@@ -118,7 +118,11 @@ func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 	}
 	s := sumsOfCategory(e.Sums)
 	for i, n := range s.examples {
-		if n > e.Examples || s.correct[i] > n || s.confidence[i] > n<<20 {
+		most := n << 20
+		if hasMark(e, i) {
+			most = e.Examples
+		}
+		if n > e.Examples || s.correct[i] > n || s.confidence[i] > most {
 			return fmt.Errorf("confidence bin %d of %d is inconsistent: %d examples, %d correct, "+
 				"confidence sum %d", i+1, confidenceBins, n,
 				s.correct[i],

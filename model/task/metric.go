@@ -35,8 +35,8 @@ func Values(t Task, e *model.Evaluation) (values []int64) {
 
 // Better reports whether the model with the metrics a is better than the model with the metrics b.
 // Both slices come from Values. The primary metric, which comes first, decides. If that metric is
-// equal or unknown, the last metric decides. A nil slice means that the model was not evaluated,
-// and is never better.
+// equal or unknown, the last metric decides, and a trainer's missing loss is the worst. A nil
+// slice means that the model was not evaluated, and is never better.
 func Better(t Task, a, b []int64) bool {
 	if len(a) == 0 || len(b) == 0 {
 		return len(a) > 0
@@ -47,15 +47,23 @@ func Better(t Task, a, b []int64) bool {
 			return a[i] > b[i] != metrics[i].Lower
 		}
 	}
-	return false
+	return LacksLoss(t, b) && !LacksLoss(t, a)
 }
 
 // accuracy and loss are the metrics that all classification tasks share.
 var (
-	accuracy = Figure{"accuracy", "accuracy", false,
-		func(e *model.Evaluation) int64 { return ratio(e.Correct, e.Examples) }}
-	loss = Figure{"loss", "cross entropy", true,
-		func(e *model.Evaluation) int64 { return ratio(e.Loss, e.Examples<<20) }}
+	accuracy = Figure{"accuracy", "accuracy", false, func(e *model.Evaluation) int64 {
+		if hasMark(e, withoutCorrect) {
+			return Unknown
+		}
+		return ratio(e.Correct, e.Examples)
+	}}
+	loss = Figure{"loss", "cross entropy", true, func(e *model.Evaluation) int64 {
+		if hasMark(e, withoutLoss) {
+			return Unknown
+		}
+		return ratio(e.Loss, e.Examples<<20)
+	}}
 )
 
 // ratio returns part/whole in millionths, rounded to the nearest integer. Both arguments must be

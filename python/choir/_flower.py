@@ -1,6 +1,7 @@
 """Flower's ClientApp, client_fn and Client as trainers. choir takes the place of the ServerApp."""
 
 import hashlib
+import math
 import re
 import sys
 import time
@@ -230,19 +231,20 @@ class App(WithContext):
         self.keep_state()
         return examples
 
-    def evaluate(self, task: Task) -> tuple[int, _Accuracy | None, float]:
+    def evaluate(self, task: Task) -> tuple[int, _Accuracy | None, float | None]:
         if "evaluate.default" not in self.app._registered_funcs:
             return 0, None, 0
         _, examples = self.send("evaluate", ConfigRecord(), task)
-        accuracy = metric_like(task.metrics, "accuracy", r"(.*[-_/ ])?acc(uracy)?", most=1)
-        loss = metric_like(task.metrics, "loss", r".*loss", most=sys.float_info.max)
-        return examples, None if accuracy is None else _Accuracy(accuracy), loss or 0
+        accuracy = metric_like(task.metrics, "accuracy", r"(.*[-_/ ])?acc(uracy)?", least=0, most=1)
+        loss = metric_like(task.metrics, "loss", r".*loss")
+        return examples, None if accuracy is None else _Accuracy(accuracy), loss
 
 
-def metric_like(metrics: dict[str, Any], name: str, pattern: str, most: float) -> float | None:
-    """Returns the metric of a name, or else the first whose name matches, if it lies between 0 and most."""
+def metric_like(metrics: dict[str, Any], name: str, pattern: str,
+                least: float = -math.inf, most: float = math.inf) -> float | None:
+    """Returns the metric of a name, or else the first whose name matches, if it lies between least and most."""
     for key in [name, *(key for key in metrics if re.fullmatch(pattern, key, re.IGNORECASE))]:
         value = metrics.get(key)
-        if isinstance(value, (int, float)) and not (value < 0 or value > most):  # NaN goes on, and is refused
+        if isinstance(value, (int, float)) and not (value < least or value > most):  # NaN goes on, and is refused
             return value
     return None

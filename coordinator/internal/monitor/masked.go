@@ -109,7 +109,7 @@ func lastEvaluation(j *state.Job, served state.Release) (uint64, state.Evaluatio
 // validationOf converts an evaluation of a release's model. It returns false if the metric is
 // unknown or covers too few rows to be shown.
 func validationOf(r state.Release, e state.Evaluation) (v livequality.Validation, known bool) {
-	values := e.Figures(r.Task())
+	values := e.Shown(r.Task())
 	if e.Examples < livequality.MinRows || len(values) == 0 || values[0] == task.Unknown {
 		return v, false
 	}

@@ -146,7 +146,7 @@ func validationMetric(r state.Release) *choirv1.Figure {
 	if r.MadeUp || e.Examples == 0 {
 		return nil
 	}
-	values := e.Figures(r.Task())
+	values := e.Shown(r.Task())
 	if len(values) == 0 || values[0] == task.Unknown {
 		return nil
 	}

@@ -197,8 +197,9 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 	if !ok || len(winner.Evaluations) == 0 {
 		return false
 	}
-	metrics := winner.Evaluations[0].Figures(jobspec.Task(spec))
-	return len(metrics) == 0 || metrics[0] == task.Unknown
+	labelTask := jobspec.Task(spec)
+	metrics := winner.Evaluations[0].Figures(labelTask)
+	return len(metrics) == 0 || metrics[task.Primary(labelTask, metrics)] == task.Unknown
 }
 
 // thenRun returns the last part of an alert's advice, for a fix that takes effect only in the job's

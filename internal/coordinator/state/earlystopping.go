@@ -54,7 +54,11 @@ func lossesOf(r *Round, sets []*choirv1.SetEvaluation) map[string]stopping.SetLo
 
 // point converts the evaluation of a round's model to the form that the early-stopping rule uses.
 func (e *Evaluation) point(labelTask task.Task, round uint64) stopping.Point {
-	return stopping.PointOf(round, e.Nodes, new(e.counts()), e.Figures(labelTask))
+	p := stopping.PointOf(round, e.Nodes, new(e.counts()), e.Figures(labelTask))
+	if task.LacksLoss(labelTask, p.Values) {
+		p.Loss = task.Unknown
+	}
+	return p
 }
 
 // curve returns the job's learning curve: the evaluations of the models that it has produced since
@@ -64,7 +68,7 @@ func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
 	for _, r := range j.trainingRounds() {
 		// Each round evaluates the previous round's model, so the first round adds no point to the
 		// curve. A masked round also adds no point if too few fixed sets sent an evaluation.
-		if made > 0 && (r.Masks == nil || !r.Masks.Blind) {
+		if made > 0 && (r.Masks == nil || !r.Masks.Blind) && !j.Deciding(r)[0].lacksMetrics(labelTask) {
 			points = append(points, j.Deciding(r)[0].point(labelTask, made))
 		}
 		made = r.Number
@@ -117,13 +121,13 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	if !comparesRounds(spec) || j.Trained <= j.Began || r.Model == j.Served || r.Model == j.From {
 		return
 	}
-	// The evaluation is empty because too few nodes contributed to it, so there is nothing to
-	// compare.
+	// There is nothing to compare if too few nodes contributed to the evaluation, or if their
+	// trainers gave no metric.
 	e := j.Deciding(r)[0]
-	if e.Examples == 0 {
+	labelTask := j.task()
+	if e.Examples == 0 || e.lacksMetrics(labelTask) {
 		return
 	}
-	labelTask := j.task()
 	latest, best := e.point(labelTask, j.Trained), j.Best.Evaluation.point(labelTask, j.Best.Round)
 	best.Rarest = j.Best.Rarest
 	latest.Sets, best.Sets = lossesOf(r, sets), j.Best.Sets

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/trainermetrics"
@@ -72,12 +73,42 @@ func (e *Evaluation) Figures(labelTask task.Task) []int64 {
 	return values
 }
 
-// primaryMetric returns the task's first metric, which the quality gates check.
+// Shown is Figures for display. Before protocol 7, a trainer with its own data sent 0 for an
+// accuracy or a loss that it did not measure, and capped the loss. Those values become task.Unknown.
+func (e *Evaluation) Shown(labelTask task.Task) []int64 {
+	values := slices.Clone(e.Figures(labelTask))
+	if !e.IsFromTrainers(labelTask) {
+		return values
+	}
+	if e.Correct == 0 {
+		values[0] = task.Unknown
+	}
+	if loss := &values[len(values)-1]; *loss == 0 || *loss == eval.MaxCrossEntropy*1e6 {
+		*loss = task.Unknown
+	}
+	return values
+}
+
+// IsFromTrainers reports whether trainers evaluated their own data. There is then no metric between
+// the accuracy and the loss, which need not be a cross entropy.
+func (e *Evaluation) IsFromTrainers(labelTask task.Task) bool {
+	values := e.Figures(labelTask)
+	isKnown := func(value int64) bool { return value != task.Unknown }
+	return len(values) > 2 && !e.estimate && labelTask.Figures()[0].Key == "accuracy" &&
+		!slices.ContainsFunc(values[1:len(values)-1], isKnown)
+}
+
+// primaryMetric returns the metric that the quality gates check; see task.Primary.
 func (e *Evaluation) primaryMetric(labelTask task.Task) int64 {
 	if values := e.Figures(labelTask); len(values) > 0 {
-		return values[0]
+		return values[task.Primary(labelTask, values)]
 	}
 	return task.Unknown
+}
+
+// lacksMetrics reports whether trainers evaluated examples, but gave neither an accuracy nor a loss.
+func (e *Evaluation) lacksMetrics(labelTask task.Task) bool {
+	return task.LacksLoss(labelTask, e.Figures(labelTask)) && e.primaryMetric(labelTask) == task.Unknown
 }
 
 // Better reports whether e has better metrics than the other evaluation.
@@ -134,6 +165,13 @@ func (t *transition) readEvaluation(
 			"computed from its histograms and sums", ErrFormat)
 	}
 	t.addMetrics(labelTask, &e)
+	// A sum over only some of the examples must not reach the audit log or an operator.
+	if task.LacksLoss(labelTask, e.Values) {
+		e.Loss = 0
+	}
+	if task.Primary(labelTask, e.Values) > 0 {
+		e.Correct = 0
+	}
 	e.Reported, err = readTrainerMetrics(s.Reported)
 	return e, err
 }

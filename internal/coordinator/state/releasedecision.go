@@ -62,6 +62,14 @@ func compareMetrics(labelTask task.Task, served, own Evaluation) *reasons.Reason
 		return reasons.New(reasons.DiffersFromServed, labelTask.Figures()[0].Title,
 			gap(labelTask, own, served))
 	}
+	if values := own.Figures(labelTask); task.Primary(labelTask, values) > 0 {
+		before := served.Figures(labelTask)
+		if len(before) == 0 || task.LacksLoss(labelTask, before) || task.LacksLoss(labelTask, values) {
+			return reasons.New(reasons.NoMetric, "loss")
+		}
+		return reasons.New(reasons.NotBetter, "loss", decimal(before[len(before)-1]),
+			decimal(own.primaryMetric(labelTask)))
+	}
 	return reasons.New(reasons.NotBetter, labelTask.Figures()[0].Title,
 		decimal(served.primaryMetric(labelTask)),
 		decimal(own.primaryMetric(labelTask)))
@@ -74,6 +82,8 @@ func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reaso
 	switch {
 	case j.Served.IsZero():
 		return nil
+	case own.lacksMetrics(labelTask):
+		return reasons.New(reasons.NoMetric, "accuracy or loss")
 	case own.primaryMetric(labelTask) == task.Unknown:
 		return reasons.New(reasons.NoMetric, labelTask.Figures()[0].Title)
 	case !own.Better(labelTask, served):

@@ -80,8 +80,11 @@ func (e Evaluation) Status(labelTask task.Task) *choirv1.EvaluationSum {
 		AucMillionths: e.AUC, Reported: own,
 	}
 	metricDefs := labelTask.Figures()
-	for i, value := range e.Figures(labelTask) {
+	for i, value := range e.Shown(labelTask) {
 		f := metricDefs[i]
+		if f.Lower && e.IsFromTrainers(labelTask) {
+			f.Title = f.Key
+		}
 		if value != task.Unknown {
 			out.Figures = append(out.Figures,
 				&choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: value, Lower: f.Lower})

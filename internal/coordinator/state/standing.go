@@ -66,7 +66,7 @@ func (r *Release) validationStanding(hasSchema bool) *choirv1.Standing {
 	if r.Log() != nil && e.Examples > 0 {
 		out.Metric, out.Baseline, why = scorecard.CompareBaskets(e.Examples, e.Sums)
 		out.Baskets = &choirv1.EvaluationSum{Examples: e.Examples, Sums: e.Sums}
-	} else if !r.MadeUp && e.primaryMetric(r.Task()) != task.Unknown {
+	} else if shown := e.Shown(r.Task()); !r.MadeUp && len(shown) > 0 && shown[0] != task.Unknown {
 		out.Metric, out.Baseline, why = e.Baseline.Compare(r.Task(), e.Figures(r.Task()), e.Examples)
 		out.Scorecard = e.Baseline.Scorecard.Message()
 		if out.Scorecard != nil && why.Is(reasons.TooFewEvaluated) {
@@ -75,6 +75,8 @@ func (r *Release) validationStanding(hasSchema bool) *choirv1.Standing {
 		// In a job without a schema, the trainers decide which examples they evaluate.
 		fromTables := out.Baseline != nil || hasSchema
 		out.RandomSplit, out.Public = fromTables && e.Nodes > 0, fromTables && e.Nodes == 0
+	} else if figures := e.Status(r.Task()).Figures; e.IsFromTrainers(r.Task()) && len(figures) > 0 {
+		out.Metric = figures[0]
 	}
 	out.Reason, out.Cause = reasonpb.Encode(why)
 	return out

@@ -23,7 +23,7 @@ type metricValue struct {
 // metricValues returns the formatted metrics of an evaluation. If e is empty, only the titles are
 // set.
 func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
-	values := shownValues(labelTask, e)
+	values := e.Shown(labelTask)
 	for i, f := range labelTask.Figures() {
 		row := metricValue{Title: strings.ToUpper(f.Title[:1]) + f.Title[1:]}
 		if values != nil && values[i] != task.Unknown {
@@ -31,7 +31,7 @@ func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 		}
 		all = append(all, row)
 	}
-	if onlyLoss(labelTask, e) {
+	if e.IsFromTrainers(labelTask) {
 		// An external trainer chooses its own loss function, so use a generic title.
 		all[len(all)-1].Title = "Loss"
 	}
@@ -59,36 +59,9 @@ func meanRatio(e state.Evaluation) metricValue {
 	return f
 }
 
-// onlyLoss reports whether the loss is the only meaningful metric of an evaluation. This happens if
-// an external trainer uses its own data and does not count correct predictions. The evaluation then
-// has just a loss and an accuracy of 0.
-func onlyLoss(labelTask task.Task, e state.Evaluation) bool {
-	var known []string
-	for i, value := range e.Figures(labelTask) {
-		if value != task.Unknown {
-			known = append(known, labelTask.Figures()[i].Key)
-		}
-	}
-	return e.Correct == 0 && len(known) == 2 && known[0] == "accuracy"
-}
-
-// shownValues returns an evaluation's metric values for display. If an external trainer did not
-// measure the accuracy, that value is task.Unknown instead of 0.
-func shownValues(labelTask task.Task, e state.Evaluation) []int64 {
-	values := e.Figures(labelTask)
-	if onlyLoss(labelTask, e) {
-		return append(slices.Repeat([]int64{task.Unknown}, len(values)-1), values[len(values)-1])
-	}
-	return values
-}
-
 // primaryMetric returns the main metric of an evaluation.
 func primaryMetric(labelTask task.Task, e state.Evaluation) metricValue {
-	all := metricValues(labelTask, e)
-	if onlyLoss(labelTask, e) {
-		return all[len(all)-1]
-	}
-	return all[0]
+	return metricValues(labelTask, e)[task.Primary(labelTask, e.Shown(labelTask))]
 }
 
 // startEvaluation returns the metrics that nodes measured in a closed training round. They describe
@@ -125,7 +98,7 @@ func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []templa
 		if !ok {
 			continue
 		}
-		for i, value := range shownValues(labelTask, e) {
+		for i, value := range e.Shown(labelTask) {
 			l := &lines[i]
 			if value != task.Unknown {
 				l.X, l.Y = append(l.X, float64(r.Number)), append(l.Y, float64(value)/1e6)

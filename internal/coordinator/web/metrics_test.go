@@ -5,28 +5,26 @@ import (
 	"testing"
 
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/job/jobspec"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 func TestTrainerWithoutAccuracyShowsItsLoss(t *testing.T) {
-	for _, labelTask := range []task.Task{jobspec.Task(&choirv1.JobSpec{}), task.ForClasses(2)} {
-		for correct, want := range map[int64]bool{0: false, 3: true} {
-			e := state.Evaluation{Examples: 4, Correct: correct, Loss: 1 << 20}
-			if got := primaryMetric(labelTask, e); (got == metricValue{"Loss", "0.250"}) == want {
-				t.Errorf("%d correct: headline %v", correct, got)
+	labelTask := task.ForClasses(2)
+	for correct, want := range map[int64]bool{0: false, 3: true} {
+		e := state.Evaluation{Examples: 4, Correct: correct, Loss: 1 << 20}
+		if got := primaryMetric(labelTask, e); (got == metricValue{"Loss", "0.250"}) == want {
+			t.Errorf("%d correct: headline %v", correct, got)
+		}
+		for _, f := range metricValues(labelTask, e) {
+			if f.Title == "Accuracy" && (f.Value != "") != want {
+				t.Errorf("%d correct: accuracy %q", correct, f.Value)
 			}
-			for _, f := range metricValues(labelTask, e) {
-				if f.Title == "Accuracy" && (f.Value != "") != want {
-					t.Errorf("%d correct: accuracy %q", correct, f.Value)
-				}
-			}
-			charts := learningCurves(labelTask, []*state.Round{{Kind: choirv1.RoundKind_ROUND_KIND_TRAIN,
-				Phase: state.PhaseClosed, Number: 1, Evaluation: []state.Evaluation{e}}})
-			if strings.Contains(string(charts[0]), "Accuracy") != want {
-				t.Errorf("%d correct: the first chart is %s", correct, charts[0])
-			}
+		}
+		charts := learningCurves(labelTask, []*state.Round{{Kind: choirv1.RoundKind_ROUND_KIND_TRAIN,
+			Phase: state.PhaseClosed, Number: 1, Evaluation: []state.Evaluation{e}}})
+		if strings.Contains(string(charts[0]), "Accuracy") != want {
+			t.Errorf("%d correct: the first chart is %s", correct, charts[0])
 		}
 	}
 }

@@ -70,21 +70,30 @@ type Served struct {
 // Check returns why a model is held, or nil if it may be published. `served` is nil if there is no
 // release to compare with.
 func Check(t task.Task, own Score, served *Served) *reasons.Reason {
-	if !own.isKnown() {
-		return nil // no variant of such a model passes its quality gate
+	primary := task.Primary(t, own.Values)
+	if served != nil && primary > 0 && !own.has(primary) {
+		return reasons.New(reasons.NotCompared, served.Version,
+			"the trainers reported no accuracy, and no loss that is in range")
+	}
+	if !own.has(primary) {
+		return nil // it fails its quality gate, or is a trainer's first model
 	}
 	if served == nil {
 		return belowBaseline(t, own)
 	}
-	if !served.isKnown() || own.Log == nil && served.Examples < own.Examples {
+	if !served.has(primary) || own.Log == nil && served.Examples < own.Examples {
 		return reasons.New(reasons.NotCompared, served.Version, "some nodes could not evaluate it")
 	}
-	if i, worse := trails(t, own, served.Score, served.Gain); worse && own.IsEstimate {
+	if i, worse := trails(t, primary, own, served.Score, served.Gain); worse && own.IsEstimate {
 		return trailsWithinNodes(fmt.Sprint("release ", served.Version), t.Figures()[i], own.Values[i],
 			served.Values[i])
 	} else if worse {
 		is, was := format.MetricPair(own.value(i), served.value(i))
-		return reasons.New(reasons.WorseThanServed, served.Version, t.Figures()[i].Title, is, was,
+		title := t.Figures()[i].Title
+		if primary > 0 { // a trainer chooses its own loss function
+			title = "loss"
+		}
+		return reasons.New(reasons.WorseThanServed, served.Version, title, is, was,
 			format.Count(own.Examples, own.unit()))
 	}
 	if trailsOnRecentRows(own.Recent, served.Recent) {
@@ -93,7 +102,7 @@ func Check(t task.Task, own Score, served *Served) *reasons.Reason {
 	// Holding a clear improvement would leave the nodes with a model that is further below the baseline.
 	reversed := served.Gain
 	reversed.Sum = -reversed.Sum
-	if _, improves := trails(t, served.Score, own, reversed); improves {
+	if _, improves := trails(t, primary, served.Score, own, reversed); improves {
 		return nil
 	}
 	return belowBaseline(t, own)
@@ -106,14 +115,14 @@ func Explain(name string, version uint64, why *reasons.Reason) *reasons.Reason {
 
 // trails reports whether model a is clearly worse than model b, and the index of the metric that
 // shows it. `gain` is the loss of b minus that of a.
-func trails(t task.Task, a, b Score, gain eval.Moments) (metric int, worse bool) {
+func trails(t task.Task, primary int, a, b Score, gain eval.Moments) (metric int, worse bool) {
 	figures := t.Figures()
 	higherLoss := gain.Count > 0 && !gain.Exceeds(-pairedMargin)
-	if figures[0].Lower {
+	if figures[primary].Lower {
 		// Errors can have long tails, which only the comparison row by row takes into account.
-		gap := a.value(0)/b.value(0) - 1
+		gap := a.value(primary)/b.value(primary) - 1
 		unpaired := gain.Count == 0 && gap > unpairedZScore/math.Sqrt(float64(a.Examples))
-		return 0, gap > minGap && (higherLoss || unpaired)
+		return primary, gap > minGap && (higherLoss || unpaired)
 	}
 	gap := b.value(0) - a.value(0)
 	mean := (a.value(0) + b.value(0)) / 2
@@ -146,7 +155,9 @@ func lossIndex(t task.Task) int {
 	return slices.IndexFunc(t.Figures(), func(f task.Figure) bool { return f.Key == scorecard.CrossEntropy })
 }
 
-func (s Score) isKnown() bool { return len(s.Values) > 0 && s.Values[0] != task.Unknown }
+func (s Score) has(metric int) bool {
+	return metric < len(s.Values) && s.Values[metric] != task.Unknown
+}
 
 func (s Score) value(metric int) float64 { return float64(s.Values[metric]) / 1e6 }
 

@@ -73,3 +73,23 @@ func TestCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestTrainersWithoutAnAccuracyAreComparedByTheirLoss(t *testing.T) {
+	labelTask := task.ForClasses(2)
+	score := func(loss float64) Score {
+		e := task.Reported(1000, -1, loss)
+		return Score{Evaluation: e, Values: task.Values(labelTask, &e)}
+	}
+	for _, c := range []struct {
+		own, served float64
+		want        reasons.Code
+	}{
+		{100, 100, ""}, {100, 200, ""}, {200, 100, reasons.WorseThanServed},
+		{1e9, 100, reasons.NotCompared}, {100, 1e9, reasons.NotCompared},
+	} {
+		why := Check(labelTask, score(c.own), &Served{Score: score(c.served), Version: 1})
+		if (why == nil) != (c.want == "") || why != nil && !why.Is(c.want) {
+			t.Errorf("%+v: %v", c, why)
+		}
+	}
+}

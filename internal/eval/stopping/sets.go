@@ -19,7 +19,7 @@ type SetLoss struct{ Examples, Loss int64 }
 //     if both have the same number of examples. If they do not, the latest evaluation counts as
 //     better.
 //   - Otherwise it compares the losses of the sets that contributed to both. If there are no such
-//     sets, the second result is false.
+//     sets, or a loss is unknown, the second result is false.
 func (r Rule) Compare(labelTask task.Task, latest, best Point) (better, comparable bool) {
 	var gain big.Int
 	common := 0
@@ -35,6 +35,8 @@ func (r Rule) Compare(labelTask task.Task, latest, best Point) (better, comparab
 		return r.Better(labelTask, latest, best), true
 	case len(best.Sets) == 0:
 		return latest.Examples != best.Examples || r.Better(labelTask, latest, best), true
+	case latest.Loss == task.Unknown || best.Loss == task.Unknown:
+		return false, false
 	}
 	return gain.Sign() > 0, common > 0
 }

@@ -40,7 +40,7 @@ type Point struct {
 	Round           uint64  // the round that produced the model
 	Nodes, Examples int64   // both 0 if no node evaluated the model
 	Values          []int64 // the task's metrics in millionths
-	Loss            int64   // mean loss, in millionths
+	Loss            int64   // mean loss, in millionths; task.Unknown if trainers omit it
 	// Rarest is the number of examples in the rarer class of a binary label, or 0 if it is unknown.
 	Rarest int64
 
@@ -91,6 +91,9 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 		if abs(x-y) > max(abs(x), abs(y))/n {
 			return x > y
 		}
+	}
+	if a.Loss == task.Unknown || b.Loss == task.Unknown {
+		return a.Loss != task.Unknown
 	}
 	return loss.signed(a) > loss.signed(b)
 }

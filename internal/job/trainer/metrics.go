@@ -2,14 +2,17 @@ package trainer
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
 
 	"choir.example/internal/job/trainermetrics"
+	"choir.example/model"
+	"choir.example/model/task"
 )
 
-// ExactMetrics holds the metrics of one reply, without rounding. Only experiments use it.
+// ExactMetrics holds the metrics of one reply, without rounding.
 type ExactMetrics struct {
 	Examples int                `json:"examples"`
 	Metrics  map[string]float64 `json:"metrics,omitempty"`
@@ -18,6 +21,7 @@ type ExactMetrics struct {
 
 	// Only Session.Evaluate sets the remaining fields.
 	Loss     float64 `json:"-"` // mean over the examples; any finite number
+	NoLoss   bool    `json:"-"` // the evaluator has no loss
 	Correct  float64 `json:"-"` // not a whole number if the evaluator reports an accuracy instead
 	Accuracy float64 `json:"-"`
 	// If neither of these is true, the reply does not say whether its Correct of 0 is a count.
@@ -28,6 +32,7 @@ type ExactMetrics struct {
 // setEvaluation copies the results of an evaluation from its reply.
 func (m *ExactMetrics) setEvaluation(r *reply) {
 	m.Loss = r.Loss
+	m.NoLoss = r.NoLoss
 	m.Correct = float64(r.Correct)
 	m.Accuracy = m.Correct / float64(max(r.Examples, 1))
 	if r.Accuracy != nil {
@@ -36,6 +41,19 @@ func (m *ExactMetrics) setEvaluation(r *reply) {
 	}
 	m.HasCorrect = m.Correct > 0 || r.HasCorrect != nil && *r.HasCorrect
 	m.Uncounted = !m.HasCorrect && r.HasCorrect != nil
+}
+
+// evaluation returns the sums that a node sends for the reply that m was set from.
+func (m *ExactMetrics) evaluation(r *reply) model.Evaluation {
+	correct := r.Correct
+	if !m.HasCorrect {
+		correct = -1
+	}
+	loss := m.Loss
+	if m.NoLoss {
+		loss = math.NaN()
+	}
+	return task.Reported(r.Examples, correct, loss)
 }
 
 // maxWarnings limits the trainer's warnings in a reply, and in a round's training or evaluation.

@@ -215,16 +215,13 @@ func (s *Session) Probe(ctx context.Context) error {
 	return s.Predict(ctx, s.model.Statistics.Synthetic(rows, 1), out)
 }
 
-// Evaluate has the trainer evaluate the model on the trainer's own data. The result's loss has the
-// limited range that nodes report. Experiments read s.Exact instead, so they allow negative losses.
+// Evaluate has the trainer evaluate the model on the trainer's own data. The result omits a loss
+// that nodes cannot report; see task.Reported. Experiments read s.Exact instead.
 func (s *Session) Evaluate(ctx context.Context) (model.Evaluation, error) {
-	simulated := s.program.Nodes != nil
-	return s.evaluate(ctx, s.request("evaluate", 0), simulated)
+	return s.evaluate(ctx, s.request("evaluate", 0))
 }
 
-func (s *Session) evaluate(
-	ctx context.Context, q *request, allowNegative bool,
-) (e model.Evaluation, err error) {
+func (s *Session) evaluate(ctx context.Context, q *request) (e model.Evaluation, err error) {
 	if len(q.Indices.Train) > 0 && len(q.Indices.Test) == 0 {
 		return e, nil // a mean over no examples would fail in most evaluators
 	}
@@ -233,15 +230,14 @@ func (s *Session) evaluate(
 		if err != nil {
 			return err
 		}
-		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples ||
-			r.Loss < 0 && !allowNegative {
-			return fmt.Errorf("the process reported an invalid evaluation (%d correct of %d examples, "+
-				"loss %v); expected 0 ≤ correct ≤ examples ≤ %d and a non-negative loss",
-				r.Correct, r.Examples, r.Loss, fedavg.MaxExamples)
+		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples {
+			return fmt.Errorf("the process reported an invalid evaluation (%d correct of %d examples); "+
+				"expected 0 ≤ correct ≤ examples ≤ %d", r.Correct, r.Examples, fedavg.MaxExamples)
 		}
-		e = model.Reported(r.Examples, r.Correct, max(r.Loss, 0))
-		e.Reported = s.metricsOf(r, "", r.Examples)
+		custom := s.metricsOf(r, "", r.Examples)
 		s.Exact.setEvaluation(r)
+		e = s.Exact.evaluation(r)
+		e.Reported = custom
 		return nil
 	})
 	return e, err
@@ -257,8 +253,14 @@ func (s *Session) Loss(ctx context.Context) (_ float64, err error) {
 		if q.Indices, err = q.Indices.forTrainingLoss(); err != nil {
 			return 0, err
 		}
-		e, err := s.evaluate(ctx, q, false) // the loss becomes a weight
-		return e.MeanLoss(), err
+		if _, err := s.evaluate(ctx, q); err != nil {
+			return 0, err
+		}
+		if s.Exact.NoLoss || s.Exact.Loss < 0 {
+			return 0, errors.New("the strategy weights nodes by their loss, so the trainer's evaluator " +
+				"must return a non-negative loss")
+		}
+		return s.Exact.Loss, nil
 	}
 	n := s.model.Network
 	out := make([]float32, len(s.X)/n.Inputs()*n.Outputs())

@@ -96,6 +96,8 @@ type reply struct {
 	// HasCorrect tells a Correct of 0 from an evaluator that does not count correct predictions.
 	// If it is nil, a Correct of 0 may mean either.
 	HasCorrect *bool `json:"has_correct"`
+	// NoLoss is true if the evaluator has no loss, so that Loss means nothing.
+	NoLoss bool `json:"no_loss"`
 	// Accuracy is the exact fraction, if Correct was rounded from one.
 	Accuracy *float64 `json:"accuracy"`
 	// LocalSteps repeats the request's value if the trainer has followed it. Steps may still differ,

@@ -396,3 +396,22 @@ func FuzzMaskedPayload(f *testing.F) {
 		}
 	})
 }
+
+func TestAMaskedSumKeepsWhatTrainersReport(t *testing.T) {
+	labelTask := task.ForClasses(2)
+	r := vectors(3, 127)
+	r.Shape.Evaluations, r.Shape.Task, r.Outputs = 1, labelTask, 2
+	for loss, want := range map[float64]int64{4996: 1000e6, 1e9: task.Unknown} {
+		updates := drawn(r, 3, 5, 6, 7, 8, 9)
+		for _, u := range updates {
+			u.Evaluations = []model.Evaluation{task.Reported(10, 5, 1)}
+		}
+		updates[0].Evaluations[0] = task.Reported(10, -1, loss)
+		g := newGroup(t, r, updates...)
+		sum := must(g.unmask(g.payloads(5)))(t)
+		got := task.Values(labelTask, &sum.Evaluations[0])
+		if got[0] != task.Unknown || got[len(got)-1] != want {
+			t.Errorf("one loss of %g: %v", loss, got)
+		}
+	}
+}

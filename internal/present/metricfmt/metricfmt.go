@@ -27,15 +27,8 @@ func Of(e *choirv1.EvaluationSum) Quality {
 	if e.GetExamples() == 0 { // a masked network's training rounds have figures without a row count
 		return Quality{Figures: e.GetFigures(), Reported: e.GetReported()}
 	}
-	q := Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures,
+	return Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures,
 		Reported: e.Reported}
-	// An external trainer with its own data reports only accuracy and loss. If it reports no
-	// correct predictions, assume that it does not measure accuracy, and keep only the loss.
-	if f := q.Figures; e.Correct == 0 && len(f) == 2 && f[0].Key == "accuracy" {
-		q.Figures = []*choirv1.Figure{{Key: "loss", Title: "loss", Millionths: f[1].Millionths,
-			Lower: true}}
-	}
-	return q
 }
 
 // MarshalJSON encodes the metrics as an object indexed by metric key. A built-in metric overrides a

@@ -174,6 +174,8 @@ func readableFields(v reflect.Value) any {
 			name, field := v.Type().Field(i).Name, v.Field(i)
 			switch {
 			case name == "Job" || name == "Round" || field.Kind() == reflect.Array && field.IsZero():
+			case (name == "EvalCorrect" || name == "EvalLoss") && field.IsZero() &&
+				!v.FieldByName("EvalExamples").IsZero(): // a trainer did not measure it
 			case name == "RoundKind":
 				out["kind"] = view.RoundKind(choirv1.RoundKind(field.Uint()))
 			case name == "EvalLoss":
