@@ -33,9 +33,7 @@ func TestMixedVersions(t *testing.T) {
 	tier.Upgrade.Require(t)
 	t.Parallel()
 	u := newUpgrade(t)
-	keys := small(10_000) // the test stops the job at the end
-	keys["duration"] = "20s"
-	u.submit("long", keys)
+	u.submit("long", small(10_000)) // the test stops the job at the end
 	u.trains("all are old")
 
 	u.restart(u.follower(), "new")
@@ -140,7 +138,7 @@ func (u *upgrade) trains(when string) {
 	u.releases++
 	name := fmt.Sprintf("release-%d", u.releases)
 	keys := small(1)
-	keys["model"], keys["duration"] = "purchase", "20s"
+	keys["model"] = "purchase"
 	u.submit(name, keys)
 	u.ended(name, tier.Timeout)
 	u.trainsMasked()

@@ -17,7 +17,7 @@ import (
 // small returns the keys of a job whose rounds take less than two seconds.
 func small(rounds int) map[string]string {
 	return map[string]string{"rounds": fmt.Sprint(rounds), "architecture": "{name: mlp, hidden: [32]}",
-		"local": "{epochs: 1}", "student_rows": "2000", "student_epochs": "2", "duration": "4s"}
+		"local": "{epochs: 1}", "student_rows": "2000", "student_epochs": "2", "duration": "20s"}
 }
 
 // uploading waits until a node sends an update of a job.
