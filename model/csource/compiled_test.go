@@ -83,7 +83,8 @@ func rawValue(m *model.Model, f field, rng *rand.Rand) (value any, c string) {
 			text = f.Categories[int(x-f.Min)]
 		}
 		if odd > 6 && f.Hashed {
-			forms := []string{"%v.0", "-%v.00", "%v.01", "%v.", "a%v.0", "à \u00a0%v\u3000b"}
+			forms := []string{"%v.0", "-%v.00", "%v.01", "%v.", "a%v.0", "%v,0", "%v,000",
+				"à \u00a0%v\u3000b"}
 			text = fmt.Sprintf(forms[rng.IntN(len(forms))], x)
 		}
 		if len(text) > 4000 || strings.Contains(text, "\x00") { // cannot be written as a C string

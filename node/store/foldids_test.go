@@ -61,12 +61,42 @@ func TestAnotherSpellingOfIDsStopsAFile(t *testing.T) {
 				}
 				f.passes(text, one.refusal != "")
 			}
-			want := map[string]string{"always integers": "{[] []}", "always floats": "{[who] []}",
-				"floats are confirmed once": "{[who] []}", "integers after floats": "{[who] [who]}",
-				"both in one file": "{[] [who]}"}[name]
+			want := map[string]string{"always integers": "{[] [] []}",
+				"always floats": "{[who] [] []}", "floats are confirmed once": "{[who] [] []}",
+				"integers after floats": "{[who] [] [who]}", "both in one file": "{[] [] [who]}"}[name]
 			if got := fmt.Sprint(f.named("t").Spellings()); got != want {
 				t.Errorf("the spellings are %s, want %s", got, want)
 			}
 		})
+	}
+}
+
+func TestIDsWithDecimalCommas(t *testing.T) {
+	const commas, integers = "id;who;amount\n5,0;77,0;1\n", "id;who;amount\n5;77;1\n"
+	table := func(folds bool) *till {
+		f := &till{forgetful: newForgetful(t)}
+		_, err := f.SetSchema("t", nodetest.ParseSchema(t, fmt.Sprintf(`{"name":"t","unit":"row",
+			"label":"amount","foldIds":%v,"columns":[{"name":"id","kind":"key","key":true},
+			{"name":"who","kind":"id",`+hashedOwner+`},{"name":"items","kind":"numeric","max":9},
+			{"name":"amount","kind":"numeric","max":9}],"grow":true}`, folds)))
+		f.ok(err)
+		return f
+	}
+	for _, files := range [][2]string{{commas, integers}, {integers, commas}} {
+		f := table(true)
+		f.passes(files[0], false)
+		if done := f.passes(files[1], false); done.Added+done.Replaced != 0 {
+			t.Errorf("with foldIds: %s", done)
+		}
+		if owned := f.owner("77,0"); owned.Count() != 1 {
+			t.Errorf("77,0 owns %+v", owned)
+		}
+
+		f = table(false)
+		f.passes(files[0], false)
+		f.refuses(files[1], "column id: this id has")
+		f.refuses(files[1], "column who: this id has")
+		f.refuses(files[1], "decimal comma")
+		f.passes(files[0]+strings.ReplaceAll(files[0], "5", "6")[len("id;who;amount\n"):], false)
 	}
 }

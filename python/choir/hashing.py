@@ -31,8 +31,8 @@ def hashed_id(text: str, column: Mapping[str, Any]) -> int:
 
 
 def folded_id(text: str) -> str:
-    """Returns the spelling that a schema with `foldIds: true` hashes: 77 for 77.0, and words with single spaces."""
-    return re.sub(r"^(-?[0-9]+)\.0+$", r"\1", re.sub(f"[{_BLANKS}]+", " ", tidy(text)))
+    """Returns the spelling that a schema with `foldIds: true` hashes: 77 for 77.0 or 77,0, and single spaces."""
+    return re.sub(r"^(-?[0-9]+)(\.|,(?!000$))0+$", r"\1", re.sub(f"[{_BLANKS}]+", " ", tidy(text)))
 
 
 def text_ids(text: str, column: Mapping[str, Any]) -> list[int]:

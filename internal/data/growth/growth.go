@@ -319,6 +319,12 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	if !known && schemas.Folds(g.schema, c) {
 		x, known = g.lookUp(k, schemas.FoldedIn(g.schema, text))
 	}
+	// Older tables list a number as it was first written.
+	for _, spelling := range [...]schemas.Spelling{schemas.WithPoint, schemas.WithComma} {
+		if !known && schemas.IsInteger(text) {
+			x, known = g.lookUp(k, spelling.Of(text))
+		}
+	}
 	switch {
 	case known:
 		return x, nil

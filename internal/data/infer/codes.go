@@ -82,7 +82,7 @@ func (p *profile) listRange() {
 		p.column.Categories = append(p.column.Categories, strconv.Itoa(x))
 	}
 	for word := range p.words {
-		if !slices.Contains(p.column.Categories, schemas.WithoutPoint(word)) {
+		if !slices.Contains(p.column.Categories, schemas.WithoutFraction(word)) {
 			// The file has a value, such as NA, that is not a listed category. Make the column an
 			// open category, which reads such values as missing.
 			p.column.Open = true

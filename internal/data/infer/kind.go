@@ -274,7 +274,7 @@ func (p *profile) counts() map[string]int {
 	counts := map[string]int{}
 	for word, n := range p.words {
 		if !schemas.IsMissingWord(word) {
-			counts[schemas.WithoutPoint(word)] += n
+			counts[schemas.WithoutFraction(word)] += n
 		}
 	}
 	return counts

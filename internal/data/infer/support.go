@@ -181,7 +181,7 @@ func (c *supportCounter) addRecorded(d *drafter) {
 
 func (c *supportCounter) hasNoRareValue(column countedColumn) bool {
 	for word := range column.items() {
-		if !c.isEnough(column.support[schemas.WithoutPoint(word)]) {
+		if !c.isEnough(column.support[schemas.WithoutFraction(word)]) {
 			return false
 		}
 	}
@@ -232,7 +232,7 @@ func (c *supportCounter) add(row int) {
 		c.signIns.add(from)
 	}
 	for _, column := range c.columns {
-		value := schemas.WithoutPoint(column.cell)
+		value := schemas.WithoutFraction(column.cell)
 		s := column.support[value]
 		if c.isEnough(s) {
 			continue
@@ -251,14 +251,14 @@ func (c *supportCounter) origin(row int) origin {
 			return 0
 		}
 		return maphash.Comparable(c.seed,
-			[2]string{p.name, strings.ToLower(schemas.WithoutPoint(p.cell))})
+			[2]string{p.name, strings.ToLower(schemas.WithoutFraction(p.cell))})
 	}
 	return origin{hash(c.owner), hash(c.group)}.orRow(row, c.plan.owner != "" || c.signIns != nil)
 }
 
 // count returns a value's support, which is exact only below MinDraftOwners.
 func (c *supportCounter) count(p *profile, value string) int {
-	return c.signIns.count(c.values[p.name][schemas.WithoutPoint(value)])
+	return c.signIns.count(c.values[p.name][schemas.WithoutFraction(value)])
 }
 
 // unit names what the counter counts.

@@ -64,7 +64,7 @@ func Lists(values []string, text string) bool {
 	if slices.Contains(values, text) {
 		return true
 	}
-	folded := func(word string) string { return WithoutPoint(Folded(Narrow(word))) }
+	folded := func(word string) string { return WithoutFraction(Folded(Narrow(word))) }
 	text = folded(text)
 	return slices.ContainsFunc(values, func(word string) bool { return folded(word) == text })
 }

@@ -16,15 +16,16 @@ func SingleSpaced(text string) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// FoldedID returns the spelling of an id that a schema with FoldIDs hashes: 77 for 77.0, and words
-// with single spaces.
-func FoldedID(id string) string { return WithoutPoint(SingleSpaced(strings.TrimSpace(id))) }
+// FoldedID returns the spelling of an id that a schema with FoldIDs hashes: 77 for 77.0 or 77,0,
+// and words with single spaces.
+func FoldedID(id string) string { return WithoutFraction(SingleSpaced(strings.TrimSpace(id))) }
 
-// FoldsIDs reports whether column c hashes the FoldedID of a cell. Programs make up session ids, so
-// those have only one spelling.
-func FoldsIDs(s *Schema, c *Column) bool {
-	return s.FoldIDs && (c.Hashed || c.Kind == Key && !c.Session)
-}
+// FoldsIDs reports whether column c hashes the FoldedID of a cell.
+func FoldsIDs(s *Schema, c *Column) bool { return s.FoldIDs && HashesIDs(c) }
+
+// HashesIDs reports whether column c stores a hash of each id: a hashed id, or a key, group, entity
+// or session.
+func HashesIDs(c *Column) bool { return c.Hashed || c.Kind == Key }
 
 // modelFoldsIDs reports whether FoldIDs affects a model's inputs, and not only a node's own rows.
 func modelFoldsIDs(s *Schema) bool {

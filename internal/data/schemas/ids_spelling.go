@@ -2,19 +2,72 @@ package schemas
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
 
-// Spellings says how a table without FoldIDs has written the numbers among its hashed ids. A column
-// in neither list has integers such as 77, as far as the table knows.
-type Spellings struct {
-	Float []string `json:"float,omitempty"` // the columns with ids such as 77.0
-	Mixed []string `json:"mixed,omitempty"` // the columns in which the node owner accepted both
+// Spelling is the way in which an id that is a whole number is written.
+type Spelling int
+
+// The spellings.
+const (
+	NoNumber  Spelling = iota // any other id
+	AsInteger                 // 77
+	WithPoint                 // 77.0
+	WithComma                 // 77,0
+)
+
+// SpellingOf returns the spelling of a trimmed id, as far as it matters to the hash in column c. A
+// column of kind Key always reads 77.0 as 77.
+func SpellingOf(c *Column, id string) Spelling {
+	switch {
+	case IsInteger(id):
+		return AsInteger
+	case WithoutFraction(id) == id:
+		return NoNumber
+	case strings.Contains(id, ","):
+		return WithComma
+	case c.Kind == Key:
+		return AsInteger
+	}
+	return WithPoint
 }
 
-// HashesSpelling reports whether column c gives 77 and 77.0 different hashes.
-func HashesSpelling(s *Schema, c *Column) bool { return c.Hashed && !s.FoldIDs }
+// Of rewrites an id that is a whole number in this spelling.
+func (sp Spelling) Of(id string) string {
+	return WithoutFraction(id) + [...]string{WithPoint: ".0", WithComma: ",0"}[sp]
+}
+
+// Separator returns the name of a decimal spelling's separator.
+func (sp Spelling) Separator() string {
+	if sp == WithComma {
+		return "decimal comma"
+	}
+	return "decimal point"
+}
+
+// HashOfID returns the first value that a column stores for an id; see HashesIDs.
+func HashOfID(c *Column, id string) float64 {
+	var values [keyValues]float64
+	if c.Hashed {
+		values[0], _ = c.idOf(id) // hashing cannot fail
+	} else if new(Column).readKey(id, values[:]) != nil {
+		return math.NaN()
+	}
+	return values[0]
+}
+
+// Spellings says how a table without FoldIDs has written the numbers among its hashed ids. A column
+// in no list has integers such as 77, as far as the table knows.
+type Spellings struct {
+	Float []string `json:"float,omitempty"` // the columns with ids such as 77.0
+	Comma []string `json:"comma,omitempty"` // the columns with ids such as 77,0
+	Mixed []string `json:"mixed,omitempty"` // the columns in which the node owner accepted several
+}
+
+// HashesSpelling reports whether the hashes in column c depend on the Spelling.
+func HashesSpelling(s *Schema, c *Column) bool { return HashesIDs(c) && !s.FoldIDs }
 
 // IsInteger reports whether a trimmed id is written like 77 or -77.
 func IsInteger(id string) bool {
@@ -23,39 +76,54 @@ func IsInteger(id string) bool {
 }
 
 // Check rejects a trimmed id that would not match the column's stored ids.
-func (sp Spellings) Check(column, id string) error {
-	float := slices.Contains(sp.Float, column)
+func (sp Spellings) Check(c *Column, id string) error {
+	stored := AsInteger
 	switch {
-	case slices.Contains(sp.Mixed, column):
-	case float && IsInteger(id):
-		return fmt.Errorf("the id %s would not match the stored ids, which have a decimal point, "+
-			"because the schema lacks foldIds; write it as the text %s", Quoted(id),
-			Quoted(id+".0"))
-	case !float && WrittenAsFloat(id):
-		return fmt.Errorf("the id %s would not match the same id without a decimal point, because the "+
-			"schema lacks foldIds; write it as a whole number", Quoted(id))
+	case slices.Contains(sp.Mixed, c.Name):
+		return nil
+	case slices.Contains(sp.Float, c.Name):
+		stored = WithPoint
+	case slices.Contains(sp.Comma, c.Name):
+		stored = WithComma
 	}
-	return nil
+	own := SpellingOf(c, id)
+	if c.Hashed && stored == AsInteger && WrittenAsFloat(id) { // such as 1.23457E+18
+		own = WithPoint
+	}
+	switch {
+	case own == NoNumber, own == stored:
+		return nil
+	case stored == AsInteger:
+		return fmt.Errorf("the id %s would not match the same id without a %s, because the "+
+			"schema lacks foldIds; write it as a whole number", Quoted(id), own.Separator())
+	}
+	return fmt.Errorf("the id %s would not match the stored ids, which have a %s, because the "+
+		"schema lacks foldIds; write it as the text %s", Quoted(id), stored.Separator(),
+		Quoted(stored.Of(id)))
 }
 
-// CheckInput applies Check to an input of a prediction request.
-func (sp Spellings) CheckInput(name string, v *Values) error {
+// CheckInput applies Check to an input of a prediction request, if it affects the prediction.
+func (sp Spellings) CheckInput(s *Schema, name string, v *Values) error {
+	if !PredictsFromSpelling(s, name) {
+		return nil
+	}
+	c := &s.Columns[s.column(name)]
 	for k := range v.Len() {
-		if err := sp.Check(name, strings.TrimSpace(v.text(k))); err != nil {
+		if err := sp.Check(c, strings.TrimSpace(v.text(k))); err != nil {
 			return inputError(k, name, err)
 		}
 	}
 	return nil
 }
 
-// PredictsFromSpelling reports whether 77 and 77.0 in the named column give different predictions.
+// PredictsFromSpelling reports whether the named column's Spelling affects predictions.
 // An owner matters only to a model that reads the owner's earlier rows.
 func PredictsFromSpelling(s *Schema, name string) bool {
 	if s.FoldIDs || name == s.Label {
 		return false
 	}
 	k := s.column(name)
-	if k < 0 || !s.Columns[k].Hashed {
+	if k < 0 || !HashesIDs(&s.Columns[k]) {
 		return false
 	}
 	return s.Columns[k].Feature() || NamesEntity(s, name) ||

@@ -55,10 +55,17 @@ func withoutPoint(text string) (string, bool) {
 	return whole, found && strings.Trim(rest, "0") == "" && WrittenAsFloat(text)
 }
 
-// WithoutPoint strips an all-zero fraction, turning "77.0" into "77". It returns any other text
-// unchanged.
-func WithoutPoint(text string) string {
+// WithoutFraction strips an all-zero fraction, turning "77.0" and "77,0" into "77". It returns any
+// other text unchanged, including "77,000", whose comma may separate thousands.
+func WithoutFraction(text string) string {
+	if !strings.HasSuffix(text, "0") {
+		return text
+	}
 	if whole, ok := withoutPoint(text); ok {
+		return whole
+	}
+	whole, zeros, found := strings.Cut(text, ",")
+	if found && zeros != "000" && strings.Trim(zeros, "0") == "" && IsInteger(whole) {
 		return whole
 	}
 	return text

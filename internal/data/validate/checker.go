@@ -48,7 +48,7 @@ func (ch *Checker) NextRow() { ch.row++ }
 // amount in a different unit than the rest of the column.
 func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error {
 	if schemas.HashesSpelling(ch.schema, c) && x > 0 {
-		ch.columns[k].spelling.observe(*ch.Line, strings.TrimSpace(text), x, ch.review.Past[c.Name])
+		ch.columns[k].spelling.observe(*ch.Line, c, strings.TrimSpace(text), ch.review.Past[c.Name])
 	}
 	switch {
 	case Identifies(c) && !ch.NoIDs:

@@ -3,6 +3,8 @@ package validate
 import (
 	"cmp"
 	"math"
+
+	"choir.example/internal/data/schemas"
 )
 
 // Notes maps column names to the validation metadata that a table stores with an import.
@@ -15,9 +17,10 @@ type Note struct {
 	// Digits describes the column's ids that have more than 15 digits. It is digitsKept if those
 	// ids were intact. It is digitsZero if they looked rounded but the node owner accepted them.
 	Digits string `json:"digits,omitempty"`
-	// FloatIDs is true if the table's hashed ids are written like 77.0. MixedIDs is true if the node
-	// owner has accepted both 77 and 77.0.
+	// FloatIDs is true if the table's hashed ids are written like 77.0, and CommaIDs if like 77,0.
+	// MixedIDs is true if the node owner has accepted several spellings.
 	FloatIDs bool `json:"float_ids,omitempty"`
+	CommaIDs bool `json:"comma_ids,omitempty"`
 	MixedIDs bool `json:"mixed_ids,omitempty"`
 	Jumped   bool `json:"jumped,omitempty"` // a jump in scale was detected
 	// the node owner confirmed that the new scale is correct
@@ -36,7 +39,18 @@ type Note struct {
 	// Since is set only for an import that consists of many batches of rows. It is the Unix time at
 	// which the last batch with a confirmed jump in scale arrived.
 	Since int64 `json:"since,omitempty"`
+	// Clocks is set only for the time column of such an import.
+	Clocks Clocks `json:"clocks,omitempty"`
 }
+
+// Clocks is the set of the kinds of times that some rows had.
+type Clocks uint8
+
+// The kinds of times. A date without a time of day is neither.
+const (
+	LocalClock Clocks = 1 << iota // a time of day in an unknown zone, which is stored as UTC
+	ZonedClock                    // a time in a known zone, or the node's time
+)
 
 // With merges the notes n with `later`, the notes of a later batch of the same import. It returns
 // the result and modifies neither input.
@@ -54,6 +68,8 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 		old.Units, old.Digits = cmp.Or(note.Units, old.Units), cmp.Or(note.Digits, old.Digits)
 		old.Void, old.Absent = old.Void || note.Void, old.Absent || note.Absent
 		old.FloatIDs = old.FloatIDs || note.FloatIDs
+		old.CommaIDs = old.CommaIDs || note.CommaIDs
+		old.Clocks |= note.Clocks
 		old.Sign = max(old.Sign, note.Sign)
 		old.MixedIDs = old.MixedIDs || note.MixedIDs
 		if note.Units != "" {
@@ -80,7 +96,8 @@ type History struct {
 	Bound float64
 
 	units, former, digits string
-	floatIDs, mixedIDs    bool // see Note
+	spelling              schemas.Spelling // see Note.spelling
+	mixedIDs              bool             // see Note
 	sign                  Sign
 	hashes                map[float64]bool // a sample of the stored ids; see Hash
 	negatives             Negatives        // of all sampled values, in the column's unit
@@ -131,7 +148,7 @@ func (p *History) StartImport(note Note) {
 		p.units, p.former = note.Units, note.Former
 	}
 	p.digits = cmp.Or(p.digits, note.Digits)
-	p.floatIDs = p.floatIDs || note.FloatIDs
+	p.spelling = cmp.Or(p.spelling, note.spelling())
 	p.sign = max(p.sign, note.Sign)
 	p.mixedIDs = p.mixedIDs || note.MixedIDs
 	p.wasEmpty = p.wasEmpty || note.Void || p.currentFill.isEmpty()

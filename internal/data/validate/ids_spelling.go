@@ -1,25 +1,49 @@
 package validate
 
-import "choir.example/internal/data/schemas"
+import (
+	"cmp"
+	"fmt"
 
-// spelling detects hashed ids that are written both as 77 and as 77.0. Without Schema.FoldIDs, the
-// two have different hashes, so one customer or key would be stored twice.
+	"choir.example/internal/data/schemas"
+)
+
+// spelling detects hashed ids that are written in several ways, such as 77, 77.0 and 77,0. Without
+// Schema.FoldIDs, these have different hashes, so one customer or key would be stored twice.
 type spelling struct {
-	integer int  // first line with an id such as 77
-	float   int  // first line with an id such as 77.0
-	stored  bool // the table already holds one of the file's ids such as 77.0
+	first schemas.Spelling // of the first id that is a number
+	line  int
+	// other is the first spelling that differs from that.
+	other     schemas.Spelling
+	otherLine int
+	// stored is a decimal spelling in which the table holds one of the file's ids. It matters for
+	// rows from before tables recorded their spelling.
+	stored schemas.Spelling
 }
 
-// observe records the trimmed text of an id, and its hash. past may be nil.
-func (s *spelling) observe(line int, text string, hash float64, past *History) {
+// observe records the trimmed text of an id. past may be nil.
+func (s *spelling) observe(line int, c *schemas.Column, text string, past *History) {
+	own := schemas.SpellingOf(c, text)
 	switch {
-	case schemas.WithoutPoint(text) != text:
-		if s.float == 0 {
-			s.float = line
+	case own == schemas.NoNumber:
+		return
+	case s.first == schemas.NoNumber:
+		s.first = own
+		s.line = line
+	case own != s.first && s.other == schemas.NoNumber:
+		s.other = own
+		s.otherLine = line
+	}
+	if past == nil || len(past.hashes) == 0 || cmp.Or(past.spelling, s.stored) != schemas.NoNumber {
+		return
+	}
+	for _, candidate := range [...]schemas.Spelling{schemas.WithPoint, schemas.WithComma} {
+		id := text
+		if candidate != own {
+			id = candidate.Of(text)
 		}
-		s.stored = s.stored || past != nil && past.hashes[hash]
-	case s.integer == 0 && schemas.IsInteger(text):
-		s.integer = line
+		if schemas.SpellingOf(c, id) == candidate && past.hashes[schemas.HashOfID(c, id)] {
+			s.stored = candidate
+		}
 	}
 }
 
@@ -27,29 +51,52 @@ func (s *spelling) observe(line int, text string, hash float64, past *History) {
 // nil. It records the table's spelling in note. Each import copies this record from the earlier
 // ones, so it outlives them.
 func (s *spelling) check(past *History, asIs bool, note *Note) *Warning {
-	note.FloatIDs, note.MixedIDs = past.floatIDs, past.mixedIDs
-	w := &Warning{Kind: Spelling, Level: Certain, Hint: "77 and 77.0 count as different ids, " +
-		"because the schema lacks foldIds; export ids in one spelling"}
+	table := cmp.Or(past.spelling, s.stored)
+	note.setSpelling(table)
+	note.MixedIDs = past.mixedIDs
+	w := &Warning{Kind: Spelling, Level: Certain, Line: s.line, Hint: "77, 77.0 and 77,0 can count " +
+		"as different ids, because the schema lacks foldIds; export ids in one spelling"}
 	switch {
-	case past.mixedIDs, s.float == 0 && (s.integer == 0 || !past.floatIDs):
+	case past.mixedIDs, s.first == schemas.NoNumber:
 		return nil
-	case s.float == 0:
-		w.Line = s.integer
-		w.Message = "this id has no decimal point, unlike the ids of earlier imports"
+	case s.other != schemas.NoNumber:
+		w.Line = s.otherLine
+		w.Message = fmt.Sprintf("some ids have a %s, and others do not",
+			max(s.first, s.other).Separator())
 		note.MixedIDs = asIs
-	case s.integer > 0:
-		w.Line = max(s.integer, s.float)
-		w.Message = "some ids have a decimal point, and others do not"
+	case s.first == cmp.Or(table, schemas.AsInteger):
+		return nil
+	case table != schemas.NoNumber:
+		w.Message = fmt.Sprintf("this id has no %s, unlike the ids of earlier imports",
+			table.Separator())
 		note.MixedIDs = asIs
-	case past.floatIDs, past.imports == 0, s.stored:
-		note.FloatIDs = true
+	case past.imports == 0:
+		note.setSpelling(s.first)
 		return nil
 	default:
-		w.Line = s.float
-		w.Message = "this id has a decimal point, but the stored ids may have none"
-		note.FloatIDs = asIs
+		w.Message = fmt.Sprintf("this id has a %s, but the stored ids may have none",
+			s.first.Separator())
+		if asIs {
+			note.setSpelling(s.first)
+		}
 	}
 	return w
+}
+
+func (n *Note) setSpelling(s schemas.Spelling) {
+	n.FloatIDs = s == schemas.WithPoint
+	n.CommaIDs = s == schemas.WithComma
+}
+
+// spelling returns schemas.NoNumber unless the note records a decimal spelling.
+func (n *Note) spelling() schemas.Spelling {
+	switch {
+	case n.FloatIDs:
+		return schemas.WithPoint
+	case n.CommaIDs:
+		return schemas.WithComma
+	}
+	return schemas.NoNumber
 }
 
 // Hash adds a stored hash of a column for which schemas.HashesSpelling is true. Its range must be

@@ -23,6 +23,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/reasons"
 	"choir.example/internal/usererr"
 )
@@ -57,7 +58,7 @@ const (
 	Keys                  // different rows may have the same value in the key column
 	Emptied               // all values of a column are now 0 or missing
 	Dates                 // day and month may be swapped, or the zone is unclear
-	Spelling              // an id may be written both as 77 and as 77.0
+	Spelling              // an id may be written as 77, 77.0 or 77,0
 	Negative              // a label that is a duration is negative
 )
 
@@ -117,6 +118,7 @@ type Review struct {
 	Notes  Notes     // output: metadata that the table should store
 	Warned []Warning // output: warnings that did not reject the file
 	Totals int       // output: how many rows were skipped because they hold totals
+	Clocks Clocks    // output: the kinds of times that the rows have
 	// The `Held` field is an output. It collects warnings about sudden changes of scale that have
 	// not been reported yet. It is used only if the table has a key column; see CheckChanges.
 	Held []Warning
@@ -132,6 +134,17 @@ type Review struct {
 // file, in the same column and direction.
 func (r *Review) Confirms(stored reasons.Warning) bool {
 	return slices.ContainsFunc(r.confirmed, func(w Warning) bool { return w.ID() == stored })
+}
+
+// NoteClocks adds r.Clocks to the note of the time column, so that the table stores them.
+func (r *Review) NoteClocks(s *schemas.Schema) {
+	for k := range s.Columns {
+		if c := &s.Columns[k]; c.Kind == schemas.Time {
+			note := r.Notes[c.Name]
+			note.Clocks = r.Clocks
+			r.setNote(c.Name, note)
+		}
+	}
 }
 
 // maxListed limits how many warnings are listed, because a table may have thousands of columns.

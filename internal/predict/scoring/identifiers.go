@@ -61,7 +61,11 @@ func (ids Identifiers) Rows(table *schemas.Schema, n int) (*schemas.Schema, []sc
 		from, to := table.Place(c.Name)
 		value := make([]float64, to-from)
 		for i := 0; len(texts) == n && i < n; i++ {
-			if growth.ReadValue(g, k, texts[i], value) != nil {
+			text := texts[i]
+			if schemas.FoldsIDs(table, &table.Columns[k]) {
+				text = schemas.FoldedID(text)
+			}
+			if growth.ReadValue(g, k, text, value) != nil {
 				growth.Rollback(g)
 				continue
 			}

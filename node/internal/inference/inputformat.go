@@ -45,7 +45,7 @@ func (in inputs) checkSpelling(release *schemas.Schema, columns []schemas.Values
 		if in.format != nil {
 			stored = in.format.spellings()
 		}
-		if err := stored.CheckInput(t.Name, &columns[i]); err != nil {
+		if err := stored.CheckInput(s, t.Name, &columns[i]); err != nil {
 			return fmt.Errorf("%w; if the training rows have this spelling, import a file that has "+
 				"it, with --as-is", err)
 		}

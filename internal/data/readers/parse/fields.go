@@ -121,7 +121,7 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	// a different hash in new rows.
 	if schemas.FoldsIDs(s, c) {
 		text = schemas.FoldedID(text)
-	} else if c.Hashed && !f.config.AsIs {
+	} else if (c.Hashed || c.Entity || c.Session) && !f.config.AsIs {
 		if err := f.config.scoring.checkSpelling(c, text); err != nil {
 			return err
 		}

@@ -196,7 +196,7 @@ func (sc *scoringState) checkSpelling(c *schemas.Column, text string) error {
 	if sc == nil {
 		return nil
 	}
-	if err := sc.Spellings.Check(c.Name, text); err != nil {
+	if err := sc.Spellings.Check(c, text); err != nil {
 		return fmt.Errorf("%w, or add --as-is if the training rows have this spelling", err)
 	}
 	return nil

@@ -142,7 +142,7 @@ func (f *tableReader) setID(row schemas.Row, s *shortcut, text string) bool {
 		return false
 	}
 	for _, b := range []byte(text) {
-		if b <= ' ' || b > '~' || b == '.' {
+		if b <= ' ' || b > '~' || b == '.' || b == ',' {
 			return false
 		}
 	}

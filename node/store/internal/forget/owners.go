@@ -53,7 +53,7 @@ func Named(id string) (Person, error) {
 		return nil, errors.New("the customer id is empty")
 	}
 	who := Person{schemas.HashOwner(id), schemas.HashOwner(schemas.FoldedID(id))}
-	if m := wholeNumber.FindStringSubmatch(id); m != nil {
+	if m := wholeNumber.FindStringSubmatch(schemas.FoldedID(id)); m != nil {
 		for _, fraction := range []string{"", ".0", ",0"} {
 			who = append(who, schemas.HashOwner(m[1]+fraction))
 		}
@@ -64,7 +64,7 @@ func Named(id string) (Person, error) {
 	for _, address := range capitalisations(id) {
 		who = append(who, schemas.HashOwner(address))
 	}
-	if hash, ok := schemas.HashSession(id); ok {
+	for _, hash := range schemas.HashSession(id) {
 		who = append(who, sessionValue(hash))
 	}
 	slices.Sort(who)

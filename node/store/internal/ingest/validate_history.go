@@ -71,7 +71,8 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 				}
 			}
 			for name, at := range ids {
-				for past, i := all[name], 0; i < rows.Len(); i++ {
+				// A file that has a source has also noted its spelling.
+				for past, i := all[name], 0; i < rows.Len() && !r.Sourced; i++ {
 					past.Hash(rows.Row(i)[at])
 				}
 			}
@@ -95,12 +96,16 @@ func (im *Importer) Spellings() (found schemas.Spellings) {
 			if note.FloatIDs && !slices.Contains(found.Float, name) {
 				found.Float = append(found.Float, name)
 			}
+			if note.CommaIDs && !slices.Contains(found.Comma, name) {
+				found.Comma = append(found.Comma, name)
+			}
 			if note.MixedIDs && !slices.Contains(found.Mixed, name) {
 				found.Mixed = append(found.Mixed, name)
 			}
 		}
 	}
 	slices.Sort(found.Float)
+	slices.Sort(found.Comma)
 	slices.Sort(found.Mixed)
 	return found
 }
@@ -136,8 +141,8 @@ func categoricalColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int
 func idColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	all := map[string]int{}
 	for k := range schema.Columns {
-		if c := &schema.Columns[k]; schemas.HashesSpelling(schema, c) && c.Kind == schemas.ID &&
-			c.Max >= schemas.OwnerHashes {
+		if c := &schema.Columns[k]; schemas.HashesSpelling(schema, c) &&
+			(c.Kind == schemas.Key || c.Max >= schemas.OwnerHashes) {
 			all[c.Name] = sh.Columns[c.Name][0]
 		}
 	}

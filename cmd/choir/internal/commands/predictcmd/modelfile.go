@@ -54,11 +54,8 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 	values := map[string]any{}
 	for _, in := range inputs {
 		values[in.Name] = in.Data[0]
-		if !schemas.PredictsFromSpelling(schema, in.Name) {
-			continue
-		}
 		var unknown schemas.Spellings
-		if err := unknown.CheckInput(in.Name, &schemas.Values{Mixed: in.Data}); err != nil {
+		if err := unknown.CheckInput(schema, in.Name, &schemas.Values{Mixed: in.Data}); err != nil {
 			return usererr.WithHint(err,
 				"if the training rows have this spelling, score a file with --as-is")
 		}

@@ -82,7 +82,7 @@ func predictExample(
 			continue
 		}
 		value := exampleValue(c, known.Inputs[i].Datatype)
-		if schemas.HashesSpelling(table, &c) { // the table may write numbers as 1 or as 1.0
+		if c.Hashed && !table.FoldIDs { // the table may write numbers as 1 or as 1.0
 			value = exampleOwner
 		}
 		if value != nil {

@@ -204,7 +204,7 @@ func (t *table) canonical(c *column, p *parse.Probe, text string) (string, float
 			return strconv.FormatFloat(x[0], 'f', -1, 32), x[0]
 		}
 	}
-	return schemas.WithoutPoint(schemas.Folded(text)), math.NaN()
+	return schemas.WithoutFraction(schemas.Folded(text)), math.NaN()
 }
 
 // labelsOf returns the labels of some labelled rows.
