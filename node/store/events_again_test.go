@@ -192,7 +192,7 @@ func TestLocalTimesDoNotDoublePostedEvents(t *testing.T) {
 		e.post(events("", "a"))
 		file := events("2026-03-02 "+local, "a")
 		_, err := e.tryFile(file)
-		nodetest.WantError(t, err, "12 events were posted with other times", "--zone")
+		nodetest.WantError(t, err, "12 events may have been posted with other times", "--zone")
 
 		e.file(events("2026-03-02 "+local, "b"))
 		src := Source{Name: "day.csv"}
@@ -214,8 +214,56 @@ func TestEventsWithoutASessionAreToldApartByTheirCustomer(t *testing.T) {
 	e := newEventTable(t, eventSchema())
 	e.post(events("", "u"))
 	_, err := e.tryFile(events("2026-03-02 07:00", "u"))
-	nodetest.WantError(t, err, "12 events were posted with other times")
+	nodetest.WantError(t, err, "12 events may have been posted with other times")
 	if done := e.file(events("2026-03-02 07:00", "other")); done.Added != 12 {
 		t.Errorf("other customers' events: %s", done)
 	}
+}
+
+func TestOneShiftedEventIsEnoughIfAZoneIsUnknown(t *testing.T) {
+	const view = ",s,,view,a,\n"
+	for _, c := range []struct{ posted, exported, zone, want string }{
+		{"", "2026-03-02 07:00", "", "the file's times have no time zone"},
+		{"2026-03-02T12:00:00Z", "2026-03-02 20:00", "", "the file's times have no time zone"},
+		{"2026-03-02 07:00", "2026-03-02T07:00:00-05:00", "", "the posted rows had local times"},
+		// The visitor has viewed the item twice.
+		{"", "2026-03-02 07:00", "UTC", ""},
+		{"", "2026-03-02T07:00:00Z", "", ""},
+		{"2026-03-02 09:00", "2026-03-02 07:00", "", ""},
+		{"", "2026-03-01 07:00", "", ""},
+	} {
+		e := newEventTable(t, eventSchema())
+		e.post(eventHeader + c.posted + view)
+		src := Source{Name: "day.csv"}
+		src.CSV.Zone = c.zone
+		done, err := e.Import(t.Context(), strings.NewReader(eventHeader+c.exported+view), src)
+		if c.want != "" {
+			nodetest.WantError(t, err, "1 event may have been posted", c.want)
+		} else if err != nil || done.Added != 1 {
+			t.Errorf("%+v: %s, %v", c, done, err)
+		}
+	}
+}
+
+func TestLocalTimesDoNotDoubleAPostedOrder(t *testing.T) {
+	e := newEventTable(t, nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"paid",
+		"columns":[{"name":"order","kind":"key","group":true},{"name":"at","kind":"time"},
+		{"name":"price","kind":"numeric","max":9},{"name":"paid","kind":"boolean"}]}`))
+	e.post(`{"order":"A1","at":"2026-03-01T20:00:00Z","price":3,"paid":true}`)
+	const file = "order,at,price,paid\nA1,2026-03-02 04:00,3,true\n"
+	_, err := e.tryFile(file)
+	nodetest.WantError(t, err, "1 order line may have been posted", "--zone")
+	src := Source{Name: "day.csv"}
+	src.CSV.Zone = "+08:00"
+	if done, err := e.Import(t.Context(), strings.NewReader(file), src); err != nil || done.Added != 0 {
+		t.Errorf("with the zone: %s, %v", done, err)
+	}
+}
+
+func TestPostThatFollowsLocalTimesIsNotDoubled(t *testing.T) {
+	e := newEventTable(t, eventSchema())
+	e.file(eventHeader + "2026-03-02 19:00,r,,view,b,\n")
+	e.post(`{"session":"s","kind":"view","item":"a"}`) // at 12:00 UTC, but stored at 19:00
+	_, err := e.tryFile(eventHeader + "2026-03-02T20:00:00+08:00,s,,view,a,\n")
+	nodetest.WantError(t, err, "the posted rows had local times")
 }

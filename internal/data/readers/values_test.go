@@ -68,7 +68,11 @@ func TestTimeFormats(t *testing.T) {
 			"4 Mar 2020 IST", "24-02-2015 11.75"},
 	} {
 		for _, text := range texts {
-			if got := read(readers.CSV{}, text); got != want {
+			var how readers.CSV
+			if schemas.ZoneAbbreviation(text) != "" {
+				how.Zone = "UTC"
+			}
+			if got := read(how, text); got != want {
 				t.Errorf("%s: %s, want %s", text, got, want)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"choir.example/internal/data/datatest"
 	"choir.example/internal/data/readers"
@@ -76,13 +77,16 @@ func TestTypedFilesSayWhetherTimesHaveAZone(t *testing.T) {
 
 func TestZoneAbbreviationsMustAgree(t *testing.T) {
 	for _, c := range []struct{ column, flag, first, second, want string }{
-		{"", "", "EST", "EDT", ""},
-		{"UTC", "", "CET", "cest", ""},
-		{"", "", "GMT", "BST", ""},
+		{"", "", "EST", "EST", "rows:2: the times are in EST, and such abbreviations are ambiguous"},
+		{"UTC", "", "CET", "cest", "rows:2: the times are in CET, and such"},
+		{"", "", "GMT", "BST", "rows:3: the times are in BST, and such"},
+		{"UTC", "UTC", "CET", "cest", ""},
+		{"Europe/London", "", "GMT", "BST", ""},
+		{"", "-05:00", "EST", "EDT", "rows:3: the times are in both EST and EDT, but would all"},
 		{"Asia/Kolkata", "", "IST", "IST", ""},
 		{"Asia/Singapore", "", "SGT", "SGT", ""},
 		{"Europe/Berlin", "America/New_York", "EST", "EDT", ""},
-		{"", "", "EST", "PST", "rows:3: the times are in both EST and PST"},
+		{"", "UTC", "EST", "PST", "rows:3: the times are in both EST and PST"},
 		{"Europe/Berlin", "", "EST", "EST", "rows:2: the times are in EST, but would be read"},
 	} {
 		s := &schemas.Schema{Name: "s", Unit: "u", Label: "paid", Columns: []schemas.Column{
@@ -99,5 +103,35 @@ func TestZoneAbbreviationsMustAgree(t *testing.T) {
 				t.Errorf("%+v, as is %v: %v", c, asIs, err)
 			}
 		}
+	}
+}
+
+func TestAbbreviationDecidesTheRepeatedHour(t *testing.T) {
+	for zone, c := range map[string]struct{ clock, summer, winter, want string }{
+		"America/New_York": {"2025-11-02 01:30", "EDT", "EST", "05:30 06:30 "},
+		"Europe/Berlin":    {"2025-10-26 02:30", "CEST", "CET", "00:30 01:30 "},
+	} {
+		s := datatest.SchemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[{"name":"at",
+			"kind":"time","zone":"`+zone+`"},{"name":"z","kind":"boolean"},
+			{"name":"y","kind":"boolean"}]}`)
+		file := fmt.Sprintf("at,z,y\n%s %s,1,1\n%[1]s %[3]s,0,0\n", c.clock, c.summer, c.winter)
+		got := ""
+		_, err := readers.CSV{}.Read(strings.NewReader(file), "f", s,
+			func(_ int, row schemas.Row) error {
+				got += time.Unix(int64(row[0]), 0).UTC().Format("15:04 ")
+				return nil
+			})
+		if err != nil || got != c.want {
+			t.Errorf("%s: got %s, want %s; %v", zone, got, c.want, err)
+		}
+	}
+}
+
+// An erasure must not take such a time for a later one than it is.
+func TestAbbreviatedTimeIsNotUTC(t *testing.T) {
+	s := (&samples.Purchases{Items: []string{"a"}}).Schema(2)
+	file := []byte(`[{"customer":1,"item":1,"order":"2020-03-06 10:00 CET"}]`)
+	if got := zonesOf(t, file, s, readers.CSV{Zone: "UTC"}); !got[0] {
+		t.Error("the time counts as exact")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timezone"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 )
@@ -392,14 +393,18 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	numbers.observe(&f.schema.Columns[k], text, row[f.places[k]])
 	text = f.fields.times.yearFirst(numbers.date(&f.schema.Columns[k], text))
 	if zoneless := f.fields.config.Zoneless; zoneless != nil {
+		zone := f.fields.config.Zone
 		*zoneless = isDateInDigits(text) ||
-			(f.fields.config.Zone == "" || f.fields.times.earlierZone != "") && schemas.Zoneless(text)
+			(zone == "" || f.fields.times.earlierZone != "") && schemas.Zoneless(text) ||
+			timezone.IsUTC(zone) && schemas.ZoneAbbreviation(text) != ""
 	}
 	if texts := f.fields.config.Texts; texts != nil {
 		(*texts)[k] = f.fields.times.inZone(text)
 	}
 	f.fields.times.checkZone(text)
-	f.fields.times.abbreviations.observe(*f.checker.Line, text, f.fields.times.zones)
+	f.fields.observeClock(text)
+	f.fields.times.abbreviations.observe(*f.checker.Line, text, f.fields.times.zones,
+		f.fields.config.scoring == nil && f.fields.config.Zone == "")
 	return schemas.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 

@@ -29,6 +29,7 @@ type timeParser struct {
 
 	numbers       timeNumbers
 	abbreviations abbreviations
+	clocks        clocks
 
 	zones schemas.Zones
 	parts bool // true if the schema derives features such as the hour from the time
@@ -115,6 +116,9 @@ func LoadZone(name string) (*time.Location, error) {
 
 // inZone adds the file's UTC offset to a time that has none.
 func (f *timeParser) inZone(text string) string {
+	if t, ok := f.abbreviations.inRepeatedHour(text, f.zones); ok {
+		return t.Format(time.RFC3339Nano)
+	}
 	if f.zone != nil {
 		if t, err := schemas.ReadTime(text, f.zone); err == nil {
 			return t.Format(time.RFC3339Nano)

@@ -16,10 +16,12 @@ import (
 // it is the one in which they are read.
 type abbreviations struct {
 	first    string
+	location *time.Location     // of the zone in which times are read; nil until it is needed
 	warnings []validate.Warning // at most one
 }
 
-func (a *abbreviations) observe(line int, text string, zones schemas.Zones) {
+// observe checks a time. If needsZone is true, it must not be read as UTC for lack of a zone.
+func (a *abbreviations) observe(line int, text string, zones schemas.Zones, needsZone bool) {
 	name := schemas.ZoneAbbreviation(text)
 	if name == "" || name == a.first || a.warnings != nil {
 		return
@@ -27,12 +29,20 @@ func (a *abbreviations) observe(line int, text string, zones schemas.Zones) {
 	w := validate.Warning{Kind: validate.Dates, Level: validate.Certain, Line: line}
 	zone := cmp.Or(zones.Written, zones.Hours)
 	switch {
+	case needsZone && isUnknownZone(zone):
+		w.Message = fmt.Sprintf("the times are in %s, and such abbreviations are ambiguous", name)
+		w.Hint = "set --zone to the time zone of this file, such as America/New_York; if the table " +
+			"already holds such times without a zone, --zone UTC keeps them as written"
 	case a.first == "" && !mayAbbreviate(name, zone):
 		w.Message = fmt.Sprintf("the times are in %s, but would be read in %s", name, zone)
 		w.Hint = "set --zone to the time zone of this file"
 	case a.first == "":
 		a.first = name
 		return
+	case regionOf(name) == regionOf(a.first) && isOffset(zone):
+		w.Message = fmt.Sprintf("the times are in both %s and %s, but would all be read at %s",
+			a.first, name, zone)
+		w.Hint = "set --zone to a zone with summer time, such as America/New_York"
 	case regionOf(name) == regionOf(a.first):
 		return
 	default:
@@ -43,8 +53,32 @@ func (a *abbreviations) observe(line int, text string, zones schemas.Zones) {
 	a.warnings = append(a.warnings, w)
 }
 
-// mayAbbreviate reports false if a zone is known by other abbreviations. UTC fits all, because
-// drafts choose it for local times whose zone they do not know.
+func isOffset(zone string) bool { return !isUnknownZone(zone) && (zone[0] == '+' || zone[0] == '-') }
+
+// inRepeatedHour reads a time in the hour that occurs twice when summer time ends, if the time's
+// abbreviation says that it is not the one that ReadTime would choose.
+func (a *abbreviations) inRepeatedHour(text string, zones schemas.Zones) (_ time.Time, ok bool) {
+	name := schemas.ZoneAbbreviation(text)
+	if name == "" {
+		return time.Time{}, false
+	}
+	if a.location == nil {
+		a.location, _ = LoadZone(cmp.Or(zones.Written, zones.Hours, "UTC")) // the zones are valid
+	}
+	t, err := schemas.ReadTime(text, a.location)
+	if own, _ := t.Zone(); err != nil || own == name {
+		return time.Time{}, false
+	}
+	for _, other := range [...]time.Time{t.Add(-time.Hour), t.Add(time.Hour)} {
+		if own, _ := other.Zone(); own == name && other.Hour() == t.Hour() {
+			return other, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// mayAbbreviate reports false if a zone is known by other abbreviations. UTC fits all, because it
+// keeps local times as they are written.
 func mayAbbreviate(name, zone string) bool {
 	location, err := timezone.Load(zone)
 	if zone == "" || err != nil || timezone.IsUTC(zone) {

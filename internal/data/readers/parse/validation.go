@@ -38,6 +38,10 @@ func (f *rowReader) validateFile() (err error) {
 	all = append(w.Check(all), f.fields.times.swapWarnings()...)
 	all = append(all, f.fields.times.abbreviations.warnings...)
 	all = append(all, f.checkDepth()...)
+	r.Clocks = f.fields.times.clocks.found
+	if config.Batch { // a later file is compared with the times of posted rows
+		r.NoteClocks(f.schema)
+	}
 	for _, text := range f.fields.warnings(f.schema) {
 		all = append(all, validate.Warning{Kind: validate.Notation, Message: text})
 	}

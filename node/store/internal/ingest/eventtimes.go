@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/table"
@@ -72,6 +74,11 @@ func (b *batchWriter) stampEvents(tx *table.Tx) {
 		if math.IsNaN(row[c.at]) {
 			row[c.at] = c.next()
 			b.rows[i].timing = forget.Exact
+			// A time that follows stored events from the future is as uncertain as a local one.
+			if records.Seconds(row[c.at]) > float64(c.now.Unix())+records.Slack {
+				b.src.CSV.Review.Clocks |= validate.LocalClock
+				b.src.CSV.Review.NoteClocks(tx.Schema())
+			}
 			c.observe(row[c.at])
 			continue
 		}

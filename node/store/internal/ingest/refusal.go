@@ -70,7 +70,7 @@ func (p *planner) check(ctx context.Context) error {
 	if err := p.checkSameRows(); err != nil {
 		return err
 	}
-	if err := p.checkShiftedEvents(ctx); err != nil {
+	if err := p.checkShiftedRows(ctx); err != nil {
 		return err
 	}
 	if err := p.checkOverlap(); err != nil || p.onlyAdds || p.repeat || p.src.Replace {

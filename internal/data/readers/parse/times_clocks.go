@@ -1,0 +1,69 @@
+package parse
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timezone"
+	"choir.example/internal/data/validate"
+)
+
+// clocks records whether a file's times are local times in an unknown zone, or true instants.
+type clocks struct {
+	found validate.Clocks
+	// shapes has a bit for each length of a time and kind of last character. One time of each shape
+	// is parsed, because a second parse of every time would slow imports down.
+	shapes [2]uint64
+}
+
+// observeClock records the trimmed text of a time, which may be empty.
+func (f *fieldParser) observeClock(text string) {
+	c := &f.times.clocks
+	if text == "" {
+		if f.config.Batch { // the node gives an event its own time
+			c.found |= validate.ZonedClock
+		}
+		return
+	}
+	seen := &c.shapes[0]
+	if !IsDigit(text[len(text)-1]) {
+		seen = &c.shapes[1]
+	}
+	if shape := uint64(1) << (len(text) % 64); *seen&shape == 0 {
+		*seen |= shape
+		c.found |= f.clockOf(text)
+	}
+}
+
+func (f *fieldParser) clockOf(text string) validate.Clocks {
+	// Drafts choose UTC for a zone that they do not know, so only the format option confirms it.
+	isNamed := !isUnknownZone(f.times.zones.Hours)
+	switch {
+	case isDateInDigits(text): // it is stored as written, and read in the table's zone
+		if len(text) <= len("20060102") {
+			return 0
+		}
+		isNamed = isNamed || timezone.IsUTC(f.config.Zone)
+	case !schemas.Zoneless(text):
+		return validate.ZonedClock
+	case isOnlyDate(text):
+		return 0
+	case schemas.ZoneAbbreviation(text) != "":
+		isNamed = !isUnknownZone(cmp.Or(f.config.Zone, f.times.zones.Hours))
+	default:
+		isNamed = isNamed || f.config.Zone != ""
+	}
+	if isNamed {
+		return validate.ZonedClock
+	}
+	return validate.LocalClock
+}
+
+func isOnlyDate(text string) bool {
+	t, _ := schemas.ReadTime(text, time.UTC)
+	return IsMidnight(t) && !strings.Contains(text, ":")
+}
+
+func isUnknownZone(zone string) bool { return zone == "" || timezone.IsUTC(zone) }
