@@ -247,7 +247,7 @@ func (c *collection) draftSchema() (*Draft, error) {
 	c.setSplitBy(all, out.Schema)
 	err = c.withhold(all, out)
 	out.Schema.FoldIDs = slices.ContainsFunc(out.Schema.Columns,
-		func(c schemas.Column) bool { return c.Hashed || c.Entity })
+		func(c schemas.Column) bool { return schemas.HashesIDs(&c) })
 	return out, err
 }
 
@@ -475,16 +475,7 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	if result := c.predictedResult(e, s); result != nil {
 		return *result, nil
 	}
-	lines := map[[16]byte]int{}
-	return c.readAsImport(e, s, e.how, func(line int, key [16]byte) error {
-		if first, seen := lines[key]; seen {
-			return fmt.Errorf("the key (%s) has the same value as in line %d, but must be unique; add "+
-				"more columns to the schema's key so that the two rows differ",
-				strings.Join(schemas.NewKeys(s).Columns(), " and "), first)
-		}
-		lines[key] = line
-		return nil
-	})
+	return c.readAsImport(e, s, e.how, rejectRepeatedKeys(s))
 }
 
 // readAsImport reads a file with the import's reader. It passes each row's key, if any, to `each`.

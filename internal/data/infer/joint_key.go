@@ -1,14 +1,17 @@
 package infer
 
 import (
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"math"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
 )
 
 // A wrong choice of key column causes harm in later imports. If two different rows have the same
@@ -43,7 +46,8 @@ func (c *collection) setKey(all *drafter, out *Draft) error {
 	if c.choices.Key != nil {
 		return c.setChosenKey(out)
 	}
-	for _, key := range c.keys(all, out.Schema) {
+	keys := c.keys(all, out.Schema)
+	for _, key := range keys {
 		with := *out
 		with.Schema, with.Ignored = c.keyed(out, key)
 		if with.Schema.Validate() == nil && c.identifies(key) && c.checkAll(&with) == nil {
@@ -51,7 +55,64 @@ func (c *collection) setKey(all *drafter, out *Draft) error {
 			return nil
 		}
 	}
-	return c.checkAll(out)
+	if err := c.checkAll(out); err != nil {
+		return err
+	}
+	c.warnOfRepeatedKey(out, keys)
+	return nil
+}
+
+// rowsPerStrayRepeat is the number of rows in which one repeated key may be a mistake. More repeats
+// are the lines of orders.
+const rowsPerStrayRepeat = 100
+
+// warnOfRepeatedKey names the lines that keep the likeliest candidate from being the key, if only a
+// few do. The file cannot show whether they are duplicates or the lines of one order.
+func (c *collection) warnOfRepeatedKey(out *Draft, keys [][]*sharedColumn) {
+	if len(keys) == 0 || c.onlyHead || c.choices.Horizon != "" || c.choices.Group != "" {
+		return
+	}
+	s, _ := c.keyed(out, keys[0])
+	if s.Validate() != nil {
+		return
+	}
+	for file, e := range c.files {
+		hashes := slices.Collect(c.rowHashes(file, keys[0], maphash.MakeSeed()))
+		repeats := len(hashes) - countDistinct(hashes)
+		if repeats == 0 || repeats > max(1, len(hashes)/rowsPerStrayRepeat) {
+			continue
+		}
+		_, err := c.readAsImport(e, s, e.how, rejectRepeatedKeys(s))
+		if r, ok := errors.AsType[*repeatedKey](err); ok {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("%s:%d: %s has the same value as in line "+
+				"%d, so it is not the key, and both rows count; if that is a mistake, correct the file "+
+				"and draft it again (%s in all)", e.name, r.line, r.columns, r.first,
+				format.Count(repeats, "repeat")))
+		}
+	}
+}
+
+// repeatedKey is the error about a row whose key an earlier row of its file has.
+type repeatedKey struct {
+	columns     string
+	line, first int
+}
+
+func (r *repeatedKey) Error() string {
+	return fmt.Sprintf("the key (%s) has the same value as in line %d, but must be unique; add "+
+		"more columns to the schema's key so that the two rows differ", r.columns, r.first)
+}
+
+// rejectRepeatedKeys returns a callback for readAsImport.
+func rejectRepeatedKeys(s *schemas.Schema) func(line int, key [16]byte) error {
+	lines := map[[16]byte]int{}
+	return func(line int, key [16]byte) error {
+		if first, seen := lines[key]; seen {
+			return &repeatedKey{strings.Join(schemas.NewKeys(s).Columns(), " and "), line, first}
+		}
+		lines[key] = line
+		return nil
+	}
 }
 
 // setChosenKey gives the schema the key that the caller named.

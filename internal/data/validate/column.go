@@ -44,6 +44,9 @@ func (c *Column) Absent() { c.absent = true }
 // Number records a parsed number. NaN means a missing value.
 func (c *Column) Number(line int, x float64) {
 	c.duration.observe(line, x)
+	if p := &c.percentages; p.seen && p.line == 0 {
+		p.line = line
+	}
 	if size := math.Abs(x); size > 0 {
 		c.units.observeNumber(line, size)
 		c.magnitudes.observe(line, x)

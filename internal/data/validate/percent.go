@@ -12,6 +12,7 @@ type percentages struct {
 	// without schemas.Column.Percent.
 	bound   float64
 	seen    bool    // whether any number had the sign
+	line    int     // of the first such number
 	nonZero int     // how many of them were not 0
 	top     float64 // their largest magnitude
 }
@@ -51,6 +52,11 @@ func (p *percentages) check(numbers *histogram, past *History) *Warning {
 	}
 	if large.n == 0 {
 		return nil
+	}
+	if p.bound == 0 && p.nonZero < large.n {
+		return &Warning{Kind: Units, Level: Certain, Line: p.line,
+			Message: "this number has a % sign, but most others have none and are no fractions",
+			Hint:    "correct the cell, or add the sign to every percentage"}
 	}
 	return &Warning{Kind: Units, Level: Certain, Line: large.line,
 		Message: "this number has no % sign, and is too large for a fraction beside the column's " +

@@ -13,9 +13,10 @@ import (
 type units struct {
 	names    []string
 	lines    []int
-	fraction int  // first line with a fraction such as 0.1 that has no unit
-	larger   bool // true if a number above 1 appeared without a unit
-	marked   bool // the current number has a unit
+	counts   [maxUnits]int // how many values have each unit
+	fraction int           // first line with a fraction such as 0.1 that has no unit
+	larger   bool          // true if a number above 1 appeared without a unit
+	marked   bool          // the current number has a unit
 
 	// If there are no earlier imports, the first unit seen in the column is taken as correct, and
 	// values in other units are skipped. That first unit may itself be wrong. Two fields help to
@@ -65,6 +66,7 @@ func (r *Review) CheckUnit(name string, c *Column, line int, text string) error 
 		u.lead, u.other = u.lead-1, u.names[n]
 	}
 	w := unitWarning(u.names[n], others, known[0])
+	u.counts[n] = 0
 	u.names, u.lines, u.marked = u.names[:n], u.lines[:n], false
 	return usererr.WithKind(fmt.Errorf("%s; %s", w.Message, w.Hint), ErrRejected)
 }
@@ -73,12 +75,16 @@ func (r *Review) CheckUnit(name string, c *Column, line int, text string) error 
 func (u *units) observeText(line int, text string) {
 	text = strings.TrimSpace(text)
 	if u.marked = u.repeats(text); u.marked {
+		u.counts[0]++
 		return
 	}
 	_, unit := schemas.CutUnit(text)
 	u.marked = unit != ""
 	if u.marked && !slices.Contains(u.names, unit) && len(u.names) < maxUnits {
 		u.names, u.lines = append(u.names, strings.Clone(unit)), append(u.lines, line)
+	}
+	if i := slices.Index(u.names, unit); i >= 0 {
+		u.counts[i]++
 	}
 }
 
@@ -157,6 +163,9 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	others := "earlier imports"
 	if len(known) == 0 && len(names) > 0 {
 		known, others = names[:1], "earlier values"
+		if usual := slices.Index(u.counts[:], slices.Max(u.counts[:])); usual > 0 {
+			known, others = u.names[usual:usual+1], "most other values"
+		}
 	}
 	for i, name := range names {
 		if !hasUnit(known, name) {

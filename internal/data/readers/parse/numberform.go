@@ -42,8 +42,13 @@ func (s *NumberCounts) Merge(other NumberCounts) {
 // separator, or "" if they are inconclusive.
 func (s *NumberCounts) Form(separator rune) string {
 	const minCommas = 20
+	// A few stray cells must not make all other numbers a thousand times larger.
+	const perStray = 20
 	switch {
 	case s.decimalComma > 0 && s.decimalPoint > 0:
+		return ""
+	case s.decimalComma > 0 && s.commas > 0 && s.points > perStray*s.decimalComma,
+		s.decimalPoint > 0 && s.points > 0 && s.commas > perStray*s.decimalPoint && separator != ',':
 		return ""
 	case s.decimalComma > 0 && s.points > 0:
 		return dialects.NumbersGroupedByPoint
