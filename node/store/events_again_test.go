@@ -228,6 +228,7 @@ func TestOneShiftedEventIsEnoughIfAZoneIsUnknown(t *testing.T) {
 		{"2026-03-02 07:00", "2026-03-02T07:00:00-05:00", "", "the posted rows had local times"},
 		// The visitor has viewed the item twice.
 		{"", "2026-03-02 07:00", "UTC", ""},
+		{"2026-03-02 09:00", "2026-03-02 07:00", "UTC", ""},
 		{"", "2026-03-02T07:00:00Z", "", ""},
 		{"2026-03-02 09:00", "2026-03-02 07:00", "", ""},
 		{"", "2026-03-01 07:00", "", ""},
@@ -252,7 +253,7 @@ func TestLocalTimesDoNotDoubleAPostedOrder(t *testing.T) {
 	e.post(`{"order":"A1","at":"2026-03-01T20:00:00Z","price":3,"paid":true}`)
 	const file = "order,at,price,paid\nA1,2026-03-02 04:00,3,true\n"
 	_, err := e.tryFile(file)
-	nodetest.WantError(t, err, "1 order line may have been posted", "--zone")
+	nodetest.WantError(t, err, "1 row may have been posted", "--zone")
 	src := Source{Name: "day.csv"}
 	src.CSV.Zone = "+08:00"
 	if done, err := e.Import(t.Context(), strings.NewReader(file), src); err != nil || done.Added != 0 {
@@ -266,4 +267,32 @@ func TestPostThatFollowsLocalTimesIsNotDoubled(t *testing.T) {
 	e.post(`{"session":"s","kind":"view","item":"a"}`) // at 12:00 UTC, but stored at 19:00
 	_, err := e.tryFile(eventHeader + "2026-03-02T20:00:00+08:00,s,,view,a,\n")
 	nodetest.WantError(t, err, "the posted rows had local times")
+}
+
+func TestLocalTimesDoNotDoubleFeedback(t *testing.T) {
+	for _, c := range []struct {
+		zoneless       bool
+		exported, want string
+	}{
+		{false, "2026-03-02 07:00", "the file's times have no time zone"},
+		{true, "2026-03-02T07:00:00Z", "the posted rows had local times"},
+		{true, "2026-03-02 07:00", ""},
+		{false, "2026-03-02T07:00:00Z", ""},
+	} {
+		e := newEventTable(t, nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"paid",
+			"columns":[{"name":"at","kind":"time"},{"name":"price","kind":"numeric","max":9},
+			{"name":"paid","kind":"boolean"}]}`))
+		for price := range 2 {
+			_, err := e.AddOutcomes([]Outcome{{ID: fmt.Sprint("p/", price), Zoneless: c.zoneless,
+				Rows: []schemas.Row{{float64(eventNow.Unix()), float64(2 + price), 1}}}}, false, eventNow)
+			must(t, err)
+		}
+		e.restart()
+		_, err := e.tryFile("at,price,paid\n" + c.exported + ",3,true\n")
+		if c.want != "" {
+			nodetest.WantError(t, err, "1 row may have been posted", c.want)
+		} else if err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
 }

@@ -158,3 +158,16 @@ func TestSingleRowsAreValidated(t *testing.T) {
 		}
 	})
 }
+
+func TestStrayDecimalCommaIsNoChangeOfUnit(t *testing.T) {
+	f := newTill(t, true)
+	f.passes(f.file(40, "a", "", 1), false)
+	file := "who,items,amount\n"
+	for i := range 40 {
+		file += fmt.Sprintf("b,1,%d.125\n", 20+i)
+	}
+	_, err := f.take(file+"b,1,\"1,5\"\n", false)
+	if err == nil || !strings.Contains(err.Error(), `day.csv:42: column amount: "1,5"`) {
+		t.Errorf("got %v, want an error about the stray cell", err)
+	}
+}

@@ -38,25 +38,25 @@ func (f *fieldParser) observeClock(text string) {
 }
 
 func (f *fieldParser) clockOf(text string) validate.Clocks {
-	// Drafts choose UTC for a zone that they do not know, so only the format option confirms it.
-	isNamed := !isUnknownZone(f.times.zones.Hours)
+	zone := cmp.Or(f.config.Zone, f.times.zones.Hours)
 	switch {
-	case isDateInDigits(text): // it is stored as written, and read in the table's zone
+	case isDateInDigits(text):
 		if len(text) <= len("20060102") {
 			return 0
 		}
-		isNamed = isNamed || timezone.IsUTC(f.config.Zone)
+		zone = f.times.zones.Hours // it is stored as written, and read in the table's zone
 	case !schemas.Zoneless(text):
 		return validate.ZonedClock
 	case isOnlyDate(text):
 		return 0
-	case schemas.ZoneAbbreviation(text) != "":
-		isNamed = !isUnknownZone(cmp.Or(f.config.Zone, f.times.zones.Hours))
-	default:
-		isNamed = isNamed || f.config.Zone != ""
 	}
-	if isNamed {
+	switch {
+	case !isUnknownZone(zone):
 		return validate.ZonedClock
+	// Drafts choose UTC for a zone that they do not know, so only the format option confirms it.
+	// Local and true times are then the same.
+	case timezone.IsUTC(f.config.Zone) && schemas.ZoneAbbreviation(text) == "":
+		return 0
 	}
 	return validate.LocalClock
 }

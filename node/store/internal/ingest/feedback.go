@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/table"
@@ -79,6 +80,7 @@ func (im *Importer) QueueOutcomes(
 		tx.LogRows()
 		plan.Matured = plan.keys.report.Matured()
 		tx.OnPublish(func() { stored(plan.Taken) })
+		plan.notes = clockNotes(tx.Schema(), outcomes)
 		err = writeFeedback(tx, plan, at)
 	} else {
 		plan.Grown = nil
@@ -100,6 +102,7 @@ type feedbackPlan struct {
 	keys    *feedbackKeys
 	writes  []feedbackRow
 	removed []feedbackRow
+	notes   validate.Notes
 }
 
 func (p *feedbackPlan) hasChanges() bool {
@@ -362,6 +365,7 @@ func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
 	}
 	to := feedbackAppender(tx)
 	to.Now, to.Import.Time = at.Unix(), at.UTC()
+	to.Import.Notes = to.Import.Notes.With(p.notes, to.Now)
 	for _, a := range p.writes {
 		if err := p.write(to, a); err != nil {
 			return err

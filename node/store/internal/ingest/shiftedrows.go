@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timezone"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/engine"
@@ -17,16 +18,16 @@ import (
 // maxZoneShift is the most, in seconds, by which a local time that is read as UTC can be wrong.
 const maxZoneShift = 14*60*60 + records.Slack
 
-// checkShiftedRows rejects a file whose new events or orders are posted ones under other times,
+// checkShiftedRows rejects a file whose new rows are posted ones under other times,
 // because they would be stored twice.
 //
 // If one side has local times of an unknown zone and the other has true times, nothing can tell
-// such a copy from a visitor's repeated action, so one is enough. Otherwise only a wrong zone can
+// such a copy from a repeated action or sale, so one is enough. Otherwise only a wrong zone can
 // shift the times, which needs more evidence: the copies must outnumber the file's pairs, and be a
 // third of its new events or of the posted ones near its period.
 func (p *planner) checkShiftedRows(ctx context.Context) error {
 	s := p.tx.Schema()
-	if s.Keyed() || !p.events && p.topLevel() != datedOrder || p.src.CSV.AsIs || p.fresh == 0 {
+	if s.Keyed() || !p.layout.HasTime() || p.src.CSV.AsIs || p.fresh == 0 {
 		return nil
 	}
 	untimed := untimedHash(s)
@@ -39,13 +40,14 @@ func (p *planner) checkShiftedRows(ctx context.Context) error {
 	fileIsLocal, postsAreLocal := false, false
 	err = p.eachFresh(func(_ int, row schemas.Row, _ *engine.Meta) error {
 		at, dated := p.layout.Time(row)
-		if !dated || !p.events && p.layout.KindOf(row) != records.Order {
+		if !dated {
 			return nil
 		}
+		numbered := p.layout.KindOf(row) == records.Order
 		twin, found := posted.take(untimed(row), func(other float64) bool {
 			// On the same day, an order finds its posted lines by its number.
 			return math.Abs(other-at) <= maxZoneShift &&
-				(p.events || p.layout.Day(other) != p.layout.Day(at))
+				(!numbered || p.layout.Day(other) != p.layout.Day(at))
 		})
 		if found {
 			copies++
@@ -57,7 +59,7 @@ func (p *planner) checkShiftedRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	noun := "order line"
+	noun := "row"
 	if p.events {
 		noun = "event"
 	}
@@ -85,14 +87,29 @@ func mayShift(a, b validate.Clocks) bool {
 	return a&validate.LocalClock != 0 && b&validate.ZonedClock != 0
 }
 
-// untimedHash returns a function that hashes what happened in an event, and in whose session. An
-// event without a session is identified by its customer, and an order line by its number and item.
+// untimedHash returns a function that hashes what a row is apart from its time: an order line's
+// number and item, or a sale's customer and inputs.
 func untimedHash(s *schemas.Schema) func(schemas.Row) overlap.Hash {
-	if s.Problem() != schemas.Events {
-		return newRowHasher(s, func(c *schemas.Column) bool {
-			return c.Group || c.Name == s.Label && c.Kind == schemas.ID
-		}).hash
+	if s.Problem() == schemas.Events {
+		return untimedEventHash(s)
 	}
+	isItem := func(c *schemas.Column) bool { return c.Name == s.Label && c.Kind == schemas.ID }
+	byNumber := newRowHasher(s, func(c *schemas.Column) bool { return c.Group || isItem(c) })
+	byValues := newRowHasher(s, func(c *schemas.Column) bool {
+		return c.Kind != schemas.Time && c.Part == "" && !c.Cancelled && c.Name != s.Label || isItem(c)
+	})
+	layout := records.NewLayout(s)
+	return func(row schemas.Row) overlap.Hash {
+		if layout.KindOf(row) == records.Order {
+			return byNumber.hash(row)
+		}
+		return byValues.hash(row)
+	}
+}
+
+// untimedEventHash hashes what happened in an event, and in whose session. An event without a
+// session is identified by its customer.
+func untimedEventHash(s *schemas.Schema) func(schemas.Row) overlap.Hash {
 	isAction := func(c *schemas.Column) bool { return c.Event || c.Search || c.Name == s.Label }
 	bySession := newRowHasher(s, func(c *schemas.Column) bool { return c.Session || isAction(c) })
 	byCustomer := newRowHasher(s, func(c *schemas.Column) bool { return c.Owner || isAction(c) })
@@ -116,13 +133,27 @@ type postedTime struct {
 	clocks validate.Clocks // of the row's import
 }
 
-// clocksOf returns the kinds of times in an import of posted rows. Without a record of them, as in
-// feedback, they count as true times.
+// clocksOf returns the kinds of times in an import of posted rows. Without a record of them, they
+// count as true times.
 func clocksOf(r *engine.ImportRecord) (clocks validate.Clocks) {
 	for _, note := range r.Notes {
 		clocks |= note.Clocks
 	}
 	return cmp.Or(clocks, validate.ZonedClock)
+}
+
+// clockNotes returns the record of the kinds of times that outcomes have.
+func clockNotes(s *schemas.Schema, outcomes []Outcome) validate.Notes {
+	var review validate.Review
+	for i := range outcomes {
+		if outcomes[i].Zoneless && timezone.IsUTC(cmp.Or(s.Zone(), "UTC")) {
+			review.Clocks |= validate.LocalClock
+		} else {
+			review.Clocks |= validate.ZonedClock
+		}
+	}
+	review.NoteClocks(s)
+	return review.Notes
 }
 
 func (p *planner) postedNearPeriod(
