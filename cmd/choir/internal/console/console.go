@@ -40,6 +40,8 @@ const (
 type Proxy struct {
 	// Learned, if set before Serve, is called with each address that the proxy adds to its list.
 	Learned func(address string)
+	// Opened, if set before Serve, is called when a browser has used the URL.
+	Opened func()
 
 	federation *client.Federation
 	transport  *http.Transport
@@ -167,6 +169,9 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		p.forward(w, r)
 	case opening && r.Method == http.MethodGet && p.startSession(secret):
+		if p.Opened != nil {
+			p.Opened()
+		}
 		http.SetCookie(w, &http.Cookie{Name: p.cookieName(), Value: p.session, Path: "/", HttpOnly: true,
 			SameSite: http.SameSiteStrictMode})
 		h.Set("Content-Type", "text/html; charset=utf-8")

@@ -5,8 +5,6 @@ package consolecmd
 import (
 	"context"
 	"fmt"
-	"os/exec"
-	"runtime"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
@@ -61,25 +59,13 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if !c.NoBrowser {
-		if err := openBrowser(p.URL()); err != nil {
+		removePage, err := openBrowser(p.URL())
+		if err != nil {
 			fmt.Fprintf(t.Err, "cannot open a browser (%v); open the URL yourself\n", err)
+		} else {
+			defer removePage()
+			p.Opened = removePage
 		}
 	}
 	return p.Serve(ctx, l)
-}
-
-// openBrowser opens url in the user's default browser.
-func openBrowser(url string) error {
-	command := []string{"xdg-open", url}
-	switch runtime.GOOS {
-	case "darwin":
-		command[0] = "open"
-	case "windows":
-		command = []string{"rundll32", "url.dll,FileProtocolHandler", url}
-	}
-	cmd := exec.Command(command[0], command[1:]...)
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	return cmd.Process.Release() // do not wait: some launchers run until the browser exits
 }
