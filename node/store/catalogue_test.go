@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 
@@ -55,11 +54,6 @@ func wantProducts(t *testing.T, s *Store, want string) {
 			t.Fatalf("index %d: got %q, %v; want %s", i, got, err, want)
 		}
 	}
-	indexed, _ := s.Catalogue().ChangeUnavailable(t.Context(), unavailable.Change{})
-	scanned, _ := products.New(s.table).ChangeUnavailable(t.Context(), unavailable.Change{})
-	if !slices.Equal(indexed.Items, scanned.Items) {
-		t.Fatalf("the unavailable items are %v, want %v", indexed, scanned)
-	}
 }
 
 func TestFilesChangeOnlyWhatTheyState(t *testing.T) {
@@ -98,7 +92,7 @@ func TestFilesChangeOnlyWhatTheyState(t *testing.T) {
 	importProducts(t, s, "id,stock\n10,0\n", productfile.Options{})
 	_, err = s.Catalogue().Clear(t.Context())
 	must(t, err)
-	wantProducts(t, s, "-,,")
+	wantProducts(t, s, ",,")
 	if s.Revision() != revision {
 		t.Error("the catalogue changed the revision of the rows")
 	}
@@ -182,10 +176,33 @@ func TestStockDoesNotBringBackAnUnpublishedProduct(t *testing.T) {
 		importProducts(t, s, step[0], productfile.Options{})
 		wantProducts(t, s, step[1])
 	}
-	list, err := s.Catalogue().ChangeUnavailable(t.Context(), unavailable.Change{})
-	if err != nil || fmt.Sprint(list.Items) != "[20 30]" {
-		t.Errorf("got %v, %v", list, err)
+}
+
+func TestTheListAndImportsDoNotUndoEachOther(t *testing.T) {
+	s := openSales(t)
+	importProducts(t, s, "id,title\n30,C\n", productfile.Options{})
+	importProducts(t, s, "id,title,stock\n10,A,1\n20,B,0\n", productfile.Options{Replace: true})
+	type names = []unavailable.Name
+	for _, step := range []struct {
+		change     unavailable.Change
+		list, want string
+	}{
+		{unavailable.Change{Set: names{"10"}}, "[10]", "A-,B-,-"},
+		{unavailable.Change{Set: names{}}, "[]", "A,B-,-"},
+		{unavailable.Change{Add: names{"10", "20", "30"}}, "[10 20 30]", "A-,B-,-"},
+		{unavailable.Change{Remove: names{"20", "30"}}, "[10]", "A-,B-,-"},
+	} {
+		list, err := s.Catalogue().ChangeUnavailable(t.Context(), step.change)
+		wantProducts(t, s, step.want)
+		if err != nil || fmt.Sprint(list.Items) != step.list {
+			t.Errorf("%v: got %v, %v; want %s", step.change, list, err, step.list)
+		}
 	}
+	importProducts(t, s, "id,stock\n10,5\n20,5\n", productfile.Options{})
+	wantProducts(t, s, "A-,B,-")
+	_, err := s.Catalogue().Clear(t.Context())
+	must(t, err)
+	wantProducts(t, s, "-,,")
 }
 
 func TestListsOfVersion6OpenWhole(t *testing.T) {

@@ -119,17 +119,6 @@ func (x *Index) Unavailable(id string) bool {
 	return x != nil && !x.Available(x.Slot(schemas.ItemName(id)))
 }
 
-// UnavailableIDs returns the ids of the unavailable items. The index may be nil.
-func (x *Index) UnavailableIDs() []string {
-	ids := []string{}
-	for slot := Slot(1); x != nil && int(slot) < len(x.states); slot++ {
-		if !x.Available(slot) {
-			ids = append(ids, x.ID(slot))
-		}
-	}
-	return ids
-}
-
 // Slots returns the largest slot plus one.
 func (x *Index) Slots() int { return len(x.states) }
 

@@ -21,8 +21,12 @@ type edit struct {
 	absent func(p *product)
 	// layout, if not nil, returns the new layout.
 	layout func(productfile.Layout) (productfile.Layout, error)
+	// list, if not nil, returns the new list of unavailable items. Both lists are sorted.
+	list   func([]string) []string
 	dryRun bool
 }
+
+func noRows(int) ([]entry, error) { return nil, nil }
 
 // Changes counts the listed products that an edit has changed.
 type Changes struct {
@@ -47,19 +51,20 @@ func (c *Catalogue) commit(ctx context.Context, tx *table.Tx, e edit) (n Changes
 	if err := e.writeLayout(tx, old.layout); err != nil {
 		return n, err
 	}
+	relisted, err := e.writeList(tx, old.list)
+	if err != nil {
+		return n, err
+	}
 	var changed []int
 	for shard := range shardCount {
 		if err := errors.Join(ctx.Err(), e.writeShard(tx, old, shard, &n)); err != nil {
 			return n, err
 		}
-		if tx.ValueChanged(shardName(shard)) {
+		if relisted[shard] || tx.ValueChanged(shardName(shard)) {
 			changed = append(changed, shard)
 		}
 	}
-	if old.version6 != nil {
-		tx.RemoveValue(table.UnavailableValue)
-	}
-	if e.dryRun || changed == nil && !tx.ValueChanged(layoutName) && old.version6 == nil {
+	if e.dryRun || changed == nil && !tx.ValueChanged(layoutName) {
 		return n, nil
 	}
 	follows := c.beginWrite(before.State())
@@ -86,15 +91,15 @@ func (e edit) writeLayout(tx *table.Tx, old productfile.Layout) error {
 
 func (e edit) writeShard(tx *table.Tx, old *stored, shard int, n *Changes) error {
 	rows, err := e.rows(shard)
-	if err != nil || len(rows) == 0 && e.absent == nil && old.version6 == nil {
+	if err != nil || len(rows) == 0 && e.absent == nil {
 		return err
 	}
-	entries, err := old.shard(shard)
+	entries, err := readEntries(old.values, shardName(shard))
 	if err != nil {
 		return err
 	}
 	var w canon.Writer
-	changed := len(old.version6[shard]) > 0
+	changed := false
 	for was, row := range join(entries, rows) {
 		next, err := e.change(was, row)
 		if err != nil {

@@ -73,15 +73,15 @@ func (c *Catalogue) Import(
 	return done, err
 }
 
-// Clear removes all products and attributes. Items that were marked unavailable stay so.
+// Clear removes all products and attributes. The list of unavailable items stays.
 func (c *Catalogue) Clear(ctx context.Context) (Changes, error) {
 	if _, err := c.schema(); err != nil {
 		return Changes{}, err
 	}
 	tx := c.table.Begin()
 	defer tx.Abort()
-	return c.commit(ctx, tx, edit{absent: (*product).unlist,
-		rows: func(int) ([]entry, error) { return nil, nil },
+	return c.commit(ctx, tx, edit{rows: noRows,
+		absent: func(p *product) { *p = product{Row: productfile.Row{ID: p.ID}} },
 		layout: func(productfile.Layout) (productfile.Layout, error) {
 			return productfile.Layout{}, nil
 		}})

@@ -111,7 +111,7 @@ func (c *Catalogue) follow(old *stored, changed []int) error {
 		return err
 	}
 	// Only a holder of c.changing replaces the index, so reading the pointer needs no lock.
-	if c.index == nil || old.version6 != nil || stampOf(sn.State()) == 0 ||
+	if c.index == nil || stampOf(sn.State()) == 0 ||
 		!slices.Equal(old.layout.Attributes, now.layout.Attributes) {
 		return c.rebuild(sn)
 	}

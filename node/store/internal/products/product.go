@@ -27,7 +27,7 @@ func (p *product) isUnavailable() bool {
 // exists reports whether there is anything to store.
 func (p *product) exists() bool { return p.listed || p.isUnavailable() }
 
-// unlist forgets all but the availability that a file or the owner has stated.
+// unlist forgets all but the availability that a file has stated.
 func (p *product) unlist() {
 	soldOut := p.Availability == productfile.Unavailable && !p.withdrawn
 	*p = product{Row: productfile.Row{ID: p.ID, Publication: p.Publication}}

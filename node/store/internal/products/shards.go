@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"hash/fnv"
 	"iter"
-	"slices"
 
 	"choir.example/internal/data/productfile"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/unavailable"
 	"choir.example/internal/encoding/canon"
 	"choir.example/node/store/internal/table"
 )
@@ -39,30 +37,23 @@ type values interface {
 type stored struct {
 	values values
 	layout productfile.Layout
-	// version6 holds the items of a stored list of unavailable items, by shard. The first change
-	// moves them into the shards.
-	version6 map[int][]entry
+	list   []string // the owner's list of unavailable items
+	// listByShard holds the ids of the list, as entries with an empty body.
+	listByShard [shardCount][]entry
 }
 
-func openStored(v values, schema *schemas.Schema) (*stored, error) {
-	s := &stored{values: v}
+func openStored(v values, schema *schemas.Schema) (s *stored, err error) {
+	s = &stored{values: v}
 	if err := readJSON(v, layoutName, &s.layout); err != nil {
 		return nil, err
 	}
-	var list unavailable.List
-	if err := readJSON(v, table.UnavailableValue, &list); err != nil || list.Items == nil {
-		return s, err
+	if s.list, err = readList(v, schema); err != nil {
+		return nil, err
 	}
-	s.version6 = map[int][]entry{}
-	ids := productfile.NewIDs(schema)
-	for i, name := range list.Items {
-		list.Items[i] = ids.Of(name)
-	}
-	slices.Sort(list.Items)
-	for _, id := range slices.Compact(list.Items) {
-		p := product{Row: productfile.Row{ID: id, Availability: productfile.Unavailable}}
-		e := p.encode()
-		s.version6[shardOf(e.id)] = append(s.version6[shardOf(e.id)], e)
+	for _, id := range s.list {
+		e := entry{id: []byte(id), body: []byte{}}
+		shard := shardOf(e.id)
+		s.listByShard[shard] = append(s.listByShard[shard], e)
 	}
 	return s, nil
 }
@@ -78,21 +69,26 @@ func readJSON(v values, name string, into any) error {
 	return nil
 }
 
-// shard returns the entries of a shard, sorted by id.
+// shard returns the entries of a shard as recommenders see them, sorted by id. The items on the
+// owner's list are among them, and are unavailable.
 func (s *stored) shard(shard int) ([]entry, error) {
 	entries, err := readEntries(s.values, shardName(shard))
-	if err != nil || s.version6[shard] == nil {
+	if err != nil || s.listByShard[shard] == nil {
 		return entries, err
 	}
-	var marked []entry
-	for was, row := range join(entries, s.version6[shard]) {
-		next, err := edit{apply: markAs}.change(was, row)
-		if err != nil {
-			return nil, err
+	var all []entry
+	for e, onList := range join(entries, s.listByShard[shard]) {
+		if onList.body != nil {
+			p, err := e.decode()
+			if err != nil {
+				return nil, err
+			}
+			p.setUnavailable(true)
+			e = p.encode()
 		}
-		marked = append(marked, next)
+		all = append(all, e)
 	}
-	return marked, nil
+	return all, nil
 }
 
 // scan calls `each` for all entries.

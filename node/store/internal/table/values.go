@@ -17,7 +17,7 @@ const DialectValue = "dialect"
 // CataloguePrefix starts the names of the values that hold the table's catalogue.
 const CataloguePrefix = "catalogue/"
 
-// UnavailableValue is the name of the value in which version 6 listed the unavailable items.
+// UnavailableValue is the name of the value that holds the owner's list of unavailable items.
 const UnavailableValue = "unavailable"
 
 // tokenIndexName is the name of the index of the idempotency tokens of recent batches.

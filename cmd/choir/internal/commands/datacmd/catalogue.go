@@ -28,7 +28,7 @@ type catalogueCommand struct {
 	File string `arg:"" optional:"" help:"A file of products: CSV, JSON, Parquet or .xlsx. Use - for standard input. Without it, the command describes the catalogue." type:"path"`
 	tableimport.TableFlag
 	Replace bool `help:"Remove the products and attributes that the file lacks, and stop recommending those products."`
-	Clear   bool `help:"Remove all products. Items that were marked unavailable stay so."`
+	Clear   bool `help:"Remove all products and their availability. The list of choir data unavailable stays."`
 	DryRun  bool `help:"Show the columns and what the import would do, without changing anything."`
 
 	ID         string   `name:"id" help:"The column with the id that the table's rows use." placeholder:"COLUMN" group:"Columns:"`

@@ -34,7 +34,8 @@ type unavailableCommand struct {
 // Help returns the detailed text for --help.
 func (unavailableCommand) Help() string {
 	return `No recommender on the table offers a listed item. A change applies at once, and lasts across restarts
-and releases. The list is part of the table's catalogue, but may name any item.
+and releases. The list may name any item. Products that the table's catalogue makes unavailable are
+not on it, and only an import brings them back.
 The action set replaces the whole list: choir data unavailable set --file sold-out.txt. See
 docs/reference/predictions.md.
 
@@ -72,13 +73,14 @@ func (c *unavailableCommand) Run(ctx context.Context, t *cli.Terminal) (err erro
 		return tableimport.TableHint(err)
 	}
 	warnOfUnknownItems(ctx, t, h, items)
+	noteCatalogue(ctx, t, h, list)
 	switch {
 	case c.JSON():
 		return cli.PrintJSON(t.Out, list)
 	case c.Action != "list":
 		_, err = fmt.Fprintln(t.Out, format.Count(len(list.Items), "unavailable item"))
 	case len(list.Items) == 0:
-		fmt.Fprintln(t.Err, "choir: no items are unavailable")
+		fmt.Fprintln(t.Err, "choir: the list is empty")
 	default:
 		_, err = fmt.Fprintln(cli.Data(t.Out), strings.Join(list.Items, "\n"))
 	}
@@ -112,6 +114,15 @@ func (c *unavailableCommand) readItems(ctx context.Context) ([]string, error) {
 	lines := strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n")
 	blank := func(line string) bool { return strings.TrimSpace(line) == "" }
 	return append(slices.DeleteFunc(lines, blank), c.Items...), err
+}
+
+// noteCatalogue says how many unavailable items are not on the list.
+func noteCatalogue(ctx context.Context, t *cli.Terminal, h *node.Controller, list *unavailable.List) {
+	sum, _ := h.Catalogue(ctx) // an error only costs the note
+	if more := sum.Unavailable - len(list.Items); more > 0 {
+		fmt.Fprintf(t.Err, "choir: the catalogue makes %s unavailable; to change that, run choir data "+
+			"catalogue FILE\n", format.Count(more, "more item"))
+	}
 }
 
 // warnOfUnknownItems points out possible typing errors.
