@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -33,13 +34,19 @@ func echo(
 }
 
 // serveTexts serves release 8 of a model "toy" with a text label.
-func serveTexts(t *testing.T, s *Server, generate generation.Func) {
+func serveTexts(t *testing.T, s *Server, generate generation.Func, moreColumns ...string) {
 	t.Helper()
 	const kept = `"kind":"text","keep":true,` + texttest.Hashes
-	table := nodetest.ParseSchema(t, `{"name":"replies","unit":"row","label":"reply","columns":[
-		{"name":"question",`+kept+`},{"name":"reply","required":true,`+kept+`}]}`)
+	text := `{"name":"replies","unit":"row","label":"reply","columns":[
+		{"name":"question",` + kept + `},{"name":"reply","required":true,` + kept + `}` +
+		strings.Join(moreColumns, "") + `]}`
+	table := &schemas.Schema{}
+	if err := json.Unmarshal([]byte(text), table); err != nil {
+		t.Fatal(err)
+	}
+	table.Complete()
 	s.deps.Store = storetest.Open(t, t.TempDir())
-	view, err := table.WithInputs(textvalue.Inputs)
+	view, err := table.WithoutKeys().WithInputs(textvalue.Inputs)
 	if err != nil || s.deps.Store.SetSchema(table) != nil {
 		t.Fatal("cannot create the table", err)
 	}
@@ -172,6 +179,33 @@ func TestFeedbackStoresAndCorrectsAReply(t *testing.T) {
 		}
 		if got := text(rows[0]); got != "tea?"+step.stored {
 			t.Errorf("%s: the row is %q", step.outcome, got)
+		}
+	}
+}
+
+// Like any other feedback without a customer, that for a chat without a user is a guest's.
+func TestFeedbackForAChatBelongsToItsUserOrAGuest(t *testing.T) {
+	for required, guests := range map[bool]int{false: 1, true: 0} {
+		s := answeringServer(t)
+		serveTexts(t, s, echo,
+			fmt.Sprintf(`,{"name":"customer","owner":true,"required":%t}`, required))
+		for _, user := range []string{`,"user":"ann"`, ""} {
+			var reply struct{ ID string }
+			w := ask(s.handler(), "POST", chatPath, chatBody("tea?", user), nil)
+			if err := json.Unmarshal(w.Body.Bytes(), &reply); err != nil || w.Code != 200 {
+				t.Fatalf("required %t, %q: %d %s", required, user, w.Code, w.Body)
+			}
+			if _, err := s.addFeedback(Feedback{PredictionID: reply.ID, Outcome: "Green"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		rows, err := storetest.Rows(s.deps.Store, nil)
+		at, _ := s.deps.Store.Schema().Place("customer")
+		others := slices.DeleteFunc(slices.Clone(rows),
+			func(row schemas.Row) bool { return row[at] == schemas.HashOwner("ann") })
+		if err != nil || len(rows) != 1+guests || len(others) != guests {
+			t.Errorf("required %t: %d rows, of which %d are not Ann's, %v", required, len(rows),
+				len(others), err)
 		}
 	}
 }
