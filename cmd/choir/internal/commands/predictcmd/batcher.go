@@ -101,7 +101,7 @@ func (b *batcher) read(
 	ctx context.Context, file io.ReadSeeker, size int64, kind readers.Format, how readers.CSV,
 ) (validate.Skipped, error) {
 	defer close(b.batches)
-	b.done, b.meter = ctx.Done(), cli.NewMeter(b.t.Err, "scoring "+b.name)
+	b.done, b.meter = ctx.Done(), cli.NewMeter(b.t.Err, "reading "+b.name)
 	defer b.meter.Finish()
 	head, from := readHead(b.path), file
 	// Workbooks and Parquet files are not read sequentially, so show progress in rows.

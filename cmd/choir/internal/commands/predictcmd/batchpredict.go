@@ -98,7 +98,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	defer file.Close()
 	out := &predictionWriter{w: cli.Data(t.Out), scorer: s, asJSON: c.JSON(), buffering: size > 0,
 		sampler: skew.NewSampler(s.Schema), lacksHistory: c.isModelFile(), asIs: c.AsIs,
-		refused: map[string]int{}}
+		refused: map[string]int{}, mayLog: !c.NoLog && s.mayLog()}
 	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(both, func() { file.Close() }) // interrupts a blocked read from a pipe
@@ -261,6 +261,7 @@ type predictionWriter struct {
 	sampler *skew.Sampler
 	asJSON  bool
 	asIs    bool
+	mayLog  bool // whether a node may log the predictions
 	// buffering is true if the first write is delayed until maxBufferedBytes of output are pending.
 	buffering bool
 
@@ -283,25 +284,27 @@ type predictionWriter struct {
 // detected only at the end of the input; with buffering, they leave no partial output.
 const maxBufferedBytes = 2 << 20
 
-// maxHeldBytes is the memory that a file's rows may use before the first one is scored.
-const maxHeldBytes = 8 << 20
-
-// writeAll scores all batches. It holds back a file of up to maxHeldBytes until it has passed the
-// check of skew, so that a refused file reaches neither the output nor the prediction log.
+// writeAll scores all batches. A node logs only the first prediction for a row, so rows that may be
+// logged are held back until the whole file has been read and has passed the check of skew. Any
+// other file is held back while it fits in maxHeldBytes, so that a refused one leaves no output.
 func (o *predictionWriter) writeAll(ctx context.Context, in *batcher) error {
-	var held []batch
-	size := 0
+	held := &heldBatches{from: in}
+	defer held.close()
+	write := func(b batch) error { return o.write(ctx, b) }
 	for b := range in.batches {
 		o.sampler.Add(b.values)
-		held = append(held, b)
-		size += b.bytes + 8*len(b.values)*o.scorer.Schema.Values()
-		if o.buffering && size < maxHeldBytes {
+		if o.mayLog || o.buffering && !held.isMemoryFull() {
+			if err := held.add(b); err != nil {
+				return err
+			}
 			continue
 		}
-		if err := o.write(ctx, held); err != nil {
+		if err := held.release(write); err != nil {
 			return err
 		}
-		held = nil
+		if err := write(b); err != nil {
+			return err
+		}
 		in.recycle(b)
 	}
 	if !in.complete {
@@ -310,37 +313,37 @@ func (o *predictionWriter) writeAll(ctx context.Context, in *batcher) error {
 	if err := o.checkSkew(ctx, in); err != nil {
 		return err
 	}
-	return o.write(ctx, held)
+	meter := cli.NewMeter(in.t.Err, "scoring "+in.name)
+	defer meter.Finish()
+	return held.release(func(b batch) error {
+		meter.Count(int64(o.writtenRows+o.pendingRows), int64(in.rows), "rows")
+		return write(b)
+	})
 }
 
-func (o *predictionWriter) write(ctx context.Context, batches []batch) error {
-	for _, b := range batches {
-		a, err := o.scorer.scoreBatch(ctx, b)
-		if err = cmp.Or(ctx.Err(), err); err != nil {
-			return err
-		}
-		if o.format == nil {
-			s := o.scorer.Schema
-			o.format = predictionfile.New(b.layout, o.asJSON, s.LabelColumn().Categories, []string{s.Label})
-		}
-		o.pending = o.format.Append(o.pending, b.layout, b.rows, o.withoutRefused(b, a))
-		o.last, o.predictions = batch{layout: b.layout}, a
-		o.pendingRows, o.unknownOwners = o.pendingRows+len(b.rows), o.unknownOwners+a.Strangers
-		o.truncatedTexts += a.Cut
-		o.notes = mergeNotes(o.notes, a.Notes)
-		o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
-		if o.lacksHistory && len(b.values) > 0 && o.scorer.Schema.Problem().IsForecast() && !o.asIs {
-			return usererr.WithHint(errors.New("a model file has no earlier rows to forecast from"),
-				"predict with a node, or add the history features as columns; for new items, add --as-is")
-		}
-		if o.buffering && !o.started && len(o.pending) < maxBufferedBytes {
-			continue
-		}
-		if err := o.flush(); err != nil {
-			return err
-		}
+func (o *predictionWriter) write(ctx context.Context, b batch) error {
+	a, err := o.scorer.scoreBatch(ctx, b)
+	if err = cmp.Or(ctx.Err(), err); err != nil {
+		return err
 	}
-	return nil
+	if o.format == nil {
+		s := o.scorer.Schema
+		o.format = predictionfile.New(b.layout, o.asJSON, s.LabelColumn().Categories, []string{s.Label})
+	}
+	o.pending = o.format.Append(o.pending, b.layout, b.rows, o.withoutRefused(b, a))
+	o.last, o.predictions = batch{layout: b.layout}, a
+	o.pendingRows, o.unknownOwners = o.pendingRows+len(b.rows), o.unknownOwners+a.Strangers
+	o.truncatedTexts += a.Cut
+	o.notes = mergeNotes(o.notes, a.Notes)
+	o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
+	if o.lacksHistory && len(b.values) > 0 && o.scorer.Schema.Problem().IsForecast() && !o.asIs {
+		return usererr.WithHint(errors.New("a model file has no earlier rows to forecast from"),
+			"predict with a node, or add the history features as columns; for new items, add --as-is")
+	}
+	if o.buffering && !o.started && len(o.pending) < maxBufferedBytes {
+		return nil
+	}
+	return o.flush()
 }
 
 // withoutRefused gives the rows that the node has refused their errors, and returns the outputs of

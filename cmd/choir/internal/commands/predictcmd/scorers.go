@@ -43,6 +43,10 @@ func (s *scorer) scoreBatch(ctx context.Context, b batch) (scoring.Predictions, 
 	return s.score(ctx, b)
 }
 
+// mayLog reports whether a node may have a prediction log. A router learns that about another
+// shop's node only at the shop's first row.
+func (s *scorer) mayLog() bool { return s.Logs || s.router != nil && len(s.Identifiers) > 0 }
+
 func (c *Command) scoringOptions() scoring.Request {
 	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
 		Candidates: c.Candidates, OnlyNew: c.OnlyNew, Target: c.Target,
