@@ -49,7 +49,7 @@ class Chain:
 
     def predict(self, rows: pd.DataFrame) -> pd.DataFrame:
         return pd.concat(
-            pd.read_csv(io.StringIO(self.send(own, shop, "predict", self.label))).set_axis(own.index)
+            pd.read_csv(io.StringIO(self.send(own, shop, "predict", self.label, "--as-is"))).set_axis(own.index)
             for shop, own in rows.drop(columns=self.label).groupby(self.by)
         )
 

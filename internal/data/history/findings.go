@@ -12,6 +12,9 @@ type Findings struct {
 	Warnings []string
 	// Refused maps the index of each row that must get no prediction to the reason.
 	Refused map[int]string
+
+	unknown []int  // the refused rows whose series has no earlier rows
+	entity  string // of those series
 }
 
 // Warn adds a warning, unless it is empty or repeated.
@@ -28,11 +31,36 @@ func (f *Findings) CheckLevel(row int, level float64, label *schemas.Column) {
 	if label.Kind != schemas.Numeric || !(level > label.Max+tolerance*(label.Max-label.Min)) {
 		return
 	}
+	f.refuse(row, fmt.Sprintf("recent values of %s exceed the model's max of %v; raise max in the "+
+		"job's schema, and run choir job update", label.Name, label.Max))
+}
+
+// RefuseUnknown refuses a row whose series has no earlier rows. Nothing tells a new series from a
+// misspelt one, whose forecast would be that of a typical series.
+func (f *Findings) RefuseUnknown(row int, entity string) {
+	f.unknown = append(f.unknown, row)
+	f.entity = entity
+	f.refuse(row, "no earlier rows are known for this "+entity+"; check its id and the date, or, if "+
+		"it is new, add the parameter as_is (--as-is) for a typical value")
+}
+
+// AcceptUnknown turns the refusals of RefuseUnknown into a warning.
+func (f *Findings) AcceptUnknown() {
+	for _, row := range f.unknown {
+		delete(f.Refused, row)
+		f.warnUnknown(f.entity)
+	}
+}
+
+func (f *Findings) warnUnknown(entity string) {
+	f.Warn("history: no earlier rows are known for this " + entity + "; predicted without them")
+}
+
+func (f *Findings) refuse(row int, reason string) {
 	if f.Refused == nil {
 		f.Refused = map[int]string{}
 	}
-	f.Refused[row] = fmt.Sprintf("recent values of %s exceed the model's max of %v; raise max in the "+
-		"job's schema, and run choir job update", label.Name, label.Max)
+	f.Refused[row] = reason
 }
 
 // MemoryWarning says that a node's history lacks the rows or totals before a date.

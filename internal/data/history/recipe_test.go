@@ -279,7 +279,12 @@ func TestWarningsOfARequest(t *testing.T) {
 			}
 		}
 		request := []schemas.Row{newRow(s, monday+c.day*day, c.who, 1, nan, 1)}
-		got := NewRecipe(s).Complete(x, request, time.Unix(monday+18*day, 0)).Warnings
+		found := NewRecipe(s).Complete(x, request, time.Unix(monday+18*day, 0))
+		if refused := len(found.Refused) > 0; refused != (c.who == 2) {
+			t.Errorf("%s: refused %v", c.name, found.Refused)
+		}
+		found.AcceptUnknown()
+		got := found.Warnings
 		if (got == nil) != (c.want == "") || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}

@@ -27,14 +27,19 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (found Fi
 			if !dated {
 				found.Warn("history: a row has no time; used the current time")
 			}
+			isSeries := r.season > 0 && k == 0 // the first entity of a forecast
 			if !r.fill(x, row, k, at) {
-				found.Warn("history: no earlier rows are known for this " + entity + "; predicted without them")
+				if isSeries {
+					found.RefuseUnknown(i, entity)
+				} else {
+					found.warnUnknown(entity)
+				}
 				continue
 			}
 			if r.season > 0 {
 				found.Warn(r.levelWarning(entity, features))
 			}
-			if r.season > 0 && k == 0 { // the first entity is the series
+			if isSeries {
 				found.CheckLevel(i, features[levelAt], r.schema.LabelColumn())
 			}
 			r.clamp(row, k)

@@ -18,6 +18,9 @@ func (r *Recipe) Complete(t *Table, rows []schemas.Row) (found history.Findings)
 	for i, row := range rows {
 		if !slices.ContainsFunc(row[r.lead:], isGiven) {
 			r.complete(t, row, found.Warn)
+			if !isGiven(row[r.lead+levelAt]) {
+				found.RefuseUnknown(i, r.schema.History.By[0])
+			}
 			found.CheckLevel(i, row[r.lead+levelAt], label)
 			r.clamp(row)
 		}
@@ -58,8 +61,7 @@ func (r *Recipe) complete(t *Table, row schemas.Row, warn func(string)) {
 	}
 	r.fill(t, row, step-origin)
 	switch {
-	case !isGiven(row[r.lead+levelAt]):
-		warn("history: no earlier rows are known for this " + entity + "; predicted without them")
+	case !isGiven(row[r.lead+levelAt]): // Complete refuses the row
 	case step-origin > r.horizon:
 		warn(fmt.Sprintf("stale history: %s is known only up to %s, so the forecast is extrapolated beyond "+
 			"the evaluated horizon of %s; import the newest rows, or train a model with a longer horizon",

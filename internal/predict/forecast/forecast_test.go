@@ -288,7 +288,7 @@ func TestStockAndIntervalsCoverAsStated(t *testing.T) {
 				}
 			}
 			if math.Abs(lasted-p) > .05 || math.Abs(inside-.8) > .05 || whole != c.whole ||
-				cover.Warning() != "" {
+				cover.Check() != nil {
 				t.Errorf("%s at %v: %.2f of the stocks last, and intervals cover %.2f; whole: %v", name, p,
 					lasted, inside, whole)
 			}
@@ -296,7 +296,7 @@ func TestStockAndIntervalsCoverAsStated(t *testing.T) {
 	}
 }
 
-func TestAYoungShopGetsAStockAndAWarning(t *testing.T) {
+func TestAYoungShopsStockFailsTheCheck(t *testing.T) {
 	for _, days := range []int{3, 16} {
 		mix, all := newShop(t, 40, days, steady).serve(noCorrection)
 		cover := mix.Cover(horizon, .9)
@@ -310,8 +310,8 @@ func TestAYoungShopGetsAStockAndAWarning(t *testing.T) {
 				lasted++
 			}
 		}
-		if lasted < len(all)*3/4 || cover.Warning() == "" {
-			t.Errorf("%d days: %d of %d stocks last; warning %q", days, lasted, len(all), cover.Warning())
+		if lasted < len(all)*3/4 || cover.Check() == nil {
+			t.Errorf("%d days: %d of %d stocks last; check: %v", days, lasted, len(all), cover.Check())
 		}
 	}
 }

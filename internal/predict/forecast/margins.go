@@ -116,14 +116,15 @@ func (c Cover) Stock(rows []schemas.Row, values []float64) float64 {
 	return c.mix.round(rows[0], max(expected+c.multiple*math.Sqrt(variance), 0))
 }
 
-// Warning says if the history is too short to measure the margin well, or returns "".
-func (c Cover) Warning() string {
+// Check returns an error if the shop's history is too short to measure the margin. A young item of
+// an older shop is no obstacle, because its margin comes from the errors of all items.
+func (c Cover) Check() error {
 	steps := c.mix.origin + 1 - c.mix.table.First()
 	if steps >= minHistory {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("the sales cover only %d steps; with fewer than %d, the stock runs out more often "+
-		"than stated", steps, minHistory)
+	return fmt.Errorf("the shop's sales cover only %d steps; with fewer than %d, the stock runs out "+
+		"more often than stated", steps, minHistory)
 }
 
 // scaleOf returns the typical error of a row.

@@ -137,6 +137,8 @@ type Request struct {
 	Not      []string `json:"not,omitempty"`
 	Titles   bool     `json:"titles,omitempty"`
 	Baseline bool     `json:"baseline,omitempty"`
+	// AsIs accepts a forecast for a series without earlier rows.
+	AsIs bool `json:"as_is,omitempty"`
 	// Identifiers is empty if the batch must not be logged.
 	Identifiers Identifiers `json:"identifiers,omitempty"`
 	// Last makes the node finish writing its log, and set Predictions.Log.

@@ -41,7 +41,7 @@ func TestFeedbackBecomesHistoryAndCanariesUseIt(t *testing.T) {
 	s.Measure(map[string]uint64{"toy": 8})
 	for day := range minFeedbackBatch {
 		now = now.Add(24 * time.Hour)
-		w := ask(s.handler(), "POST", inferPath, `{"inputs":[
+		w := ask(s.handler(), "POST", inferPath, `{"parameters":{"as_is":true},"inputs":[
 			{"name":"n","datatype":"FP64","shape":[1],"data":[2]},
 			{"name":"customer","datatype":"BYTES","shape":[1],"data":["c"]},
 			{"name":"terminal","datatype":"BYTES","shape":[1],"data":["b"]}]}`, nil)

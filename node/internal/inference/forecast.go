@@ -49,10 +49,11 @@ type forecaster struct {
 	release        *release
 	steps          int
 	shared, logged bool
-	asIs           bool    // accept plans of which none applies
+	asIs           bool    // accept plans of which none applies, and a young shop's stock
 	probability    float64 // that the stock lasts; 0 if no stock is requested
 	mix            *servedMix
 	cover          forecast.Cover
+	noStock        string // why no series gets a stock
 	recipe         *totals.Recipe
 	table          *totals.Table
 	grid           *totals.Grid
@@ -119,7 +120,7 @@ func (f *forecaster) readQuery(text string) error {
 			f.shared = value == sharedAnswer
 		case name == logParameter && (value == "true" || value == "false"):
 			f.logged = value == "true"
-		case name == "as_is" && (value == "true" || value == "false"):
+		case name == asIsParameter && (value == "true" || value == "false"):
 			f.asIs = value == "true"
 		default:
 			return fmt.Errorf("query: %.40q is %.40q; expected next=N, cover=P, answer=shared, "+
@@ -188,8 +189,10 @@ func (f *forecaster) run(ctx context.Context, active []*totals.Series) error {
 	}
 	if f.probability > 0 {
 		f.cover = f.mix.Cover(f.steps, f.probability)
-		if text := f.cover.Warning(); text != "" {
-			f.warn(text)
+		if err := f.cover.Check(); err != nil && f.asIs {
+			f.warn(err.Error())
+		} else if err != nil {
+			f.noStock = err.Error() + "; import older sales, omit the cover, or add as_is=true (--as-is)"
 		}
 	}
 	for i := range f.steps {
@@ -238,6 +241,9 @@ func (f *forecaster) add(scorer scoring.Scorer, some []*totals.Series) error {
 	a.Outputs = f.mix.addWindow(a.Outputs, rows)
 	// A series has a value for all of its steps or for none.
 	refused := map[int]string{}
+	for row := 0; f.noStock != "" && row < len(rows); row++ {
+		refused[row] = f.noStock
+	}
 	for row, reason := range found.Refused {
 		for step := range f.steps {
 			refused[row-row%f.steps+step] = reason

@@ -3,6 +3,7 @@ package inference
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -94,11 +95,36 @@ func TestASeriesAboveTheMaxGetsNoForecast(t *testing.T) {
 		len(f.Refused) != 1 || f.Refused[0].ID["item"] != "hit" {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	for item, code := range map[string]int{"tea": 200, "new": 200, "hit": 400} {
+	for item, code := range map[string]int{"tea": 200, "hit": 400} {
 		w := ask(s.handler(), "POST", inferPath,
 			`{"inputs":[{"name":"item","datatype":"BYTES","shape":[1],"data":["`+item+`"]}]}`, s.token.show)
 		if w.Code != code || strings.Contains(w.Body.String(), "raise max") != (code == 400) {
 			t.Errorf("%s: %d %s", item, w.Code, w.Body)
+		}
+	}
+}
+
+func TestAnUnknownItemIsForecastOnlyOnRequest(t *testing.T) {
+	s := answeringServer(t)
+	useForecast(t, s, teaLines)
+	m := s.models()["toy"]
+	for asIs, want := range map[bool]string{false: "check its id", true: "predicted without them"} {
+		w := ask(s.handler(), "POST", inferPath, fmt.Sprintf(`{"parameters":{"as_is":%t},"inputs":[
+			{"name":"item","datatype":"BYTES","shape":[1],"data":["tae"]}]}`, asIs), s.token.show)
+		if (w.Code == 200) != asIs || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("as_is %t: %d %s", asIs, w.Code, w.Body)
+		}
+		row := slices.Repeat(schemas.Row{math.NaN()}, m.model.Schema.Values())
+		from, to := m.model.Schema.Place("item")
+		if err := schemas.FromText(&m.model.Schema.Columns[0], "tae", row[from:to]); err != nil {
+			t.Fatal(err)
+		}
+		body := scoring.EncodeRequest(scoring.Request{Model: m.digest, AsIs: asIs}, []schemas.Row{row})
+		w = ask(s.handler(), "POST", "/v2/models/toy/scores", string(body), s.token.show)
+		a, err := scoring.DecodePredictions(w.Body.Bytes(), 1)
+		if err != nil || (len(a.Refused) == 0) != asIs ||
+			!strings.Contains(fmt.Sprint(a.Refused, a.Notes), want) {
+			t.Errorf("a file with as_is %t: %+v, %v", asIs, a, err)
 		}
 	}
 }

@@ -78,8 +78,13 @@ var errHistory = errors.New("history: the node cannot read its rows; see choir n
 // completeOnline is like complete, but an unreadable table stops only forecasts. A checkout is better
 // served with the prediction for a new customer than with none. A refused row is an error, because
 // a reply cannot omit a row.
-func (h *historyFeatures) completeOnline(rows []schemas.Row, now time.Time) ([]string, error) {
+func (h *historyFeatures) completeOnline(
+	rows []schemas.Row, now time.Time, asIs bool,
+) ([]string, error) {
 	found, err := h.complete(rows, now)
+	if asIs {
+		found.AcceptUnknown()
+	}
 	if errors.Is(err, errHistory) && !h.schema.Problem().IsForecast() {
 		return []string{"history: the node cannot read its rows; predicted without them; see choir " +
 			"node status"}, nil

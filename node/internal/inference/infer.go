@@ -35,6 +35,7 @@ type inferRequest struct {
 	//   - baseline: whether to return the baseline's list
 	//   - target, rerank: what an event recommender predicts, and the search results that it orders
 	//   - log: false keeps the request out of the prediction log
+	//   - as_is: whether to forecast a series without earlier rows
 	//   - answer: "shared" selects the federated model instead of the personal model
 	Parameters any `json:"parameters,omitempty"`
 
@@ -207,6 +208,9 @@ func (s *Server) predict(
 	defer space.free()
 	all := s.withTableFormat(m, inputs{tensors: req.Inputs, packed: req.packed})
 	in := s.forRelease(m, all)
+	if in.asIs, err = req.flag(asIsParameter); err != nil {
+		return nil, newRequestError(failedInputs, err)
+	}
 	if answer.done, err = s.reserve(m, in); err != nil {
 		return nil, err
 	}
@@ -314,6 +318,8 @@ type inputs struct {
 	// leaves that input to readItemLists, which does not scan the catalogue.
 	itemList string
 	guests   *memo.Last[*schemas.Schema, *schemas.Schema] // caches withGuests; set with itemList
+	// asIs accepts a forecast for a series without earlier rows.
+	asIs bool
 }
 
 // index returns the position of the named input, or -1.
@@ -351,7 +357,7 @@ func (r *release) features(
 	if space.ownedItems, err = r.histories.complete(rows, space.lists, now, warnings); err != nil {
 		return nil, nil, 0, newRequestError(failedInputs, err)
 	}
-	notes, err := r.historyFeatures.completeOnline(rows, now)
+	notes, err := r.historyFeatures.completeOnline(rows, now, in.asIs)
 	if err != nil {
 		return nil, nil, 0, err
 	}

@@ -173,6 +173,26 @@ func TestStockCoversThePeriod(t *testing.T) {
 	}
 }
 
+func TestOnlyAYoungShopGetsNoStock(t *testing.T) {
+	s := answeringServer(t)
+	useForecast(t, s, teaLines)
+	w := ask(s.handler(), "GET", "/v2/models/toy/forecast?cover=0.9", "", s.token.show)
+	var f scoring.Forecast
+	if err := json.Unmarshal(w.Body.Bytes(), &f); err != nil || len(f.Series) > 0 ||
+		len(f.Refused) != 2 || !strings.Contains(f.Refused[0].Error, "only 3 steps") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	f = askForecast(t, s, "?cover=0.9&as_is=true")
+	if f.Series[0].Stock == nil || !strings.Contains(fmt.Sprint(f.Warnings), "only 3 steps") {
+		t.Errorf("with as_is: %+v", f)
+	}
+	s = answeringServer(t)
+	useForecast(t, s, januaryLines()+"jam,2024-01-29,no,1\n")
+	if f := askForecast(t, s, "?cover=0.9"); len(f.Series) != 2 || f.Series[0].Stock == nil {
+		t.Errorf("with a young item: %+v", f)
+	}
+}
+
 func TestTheMixOverGRPC(t *testing.T) {
 	cfg := Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0"}
 	s, c := startGRPC(t, cfg, insecure.NewCredentials())

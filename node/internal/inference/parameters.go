@@ -12,10 +12,12 @@ import (
 
 const onlyNewParameter, logParameter = "only_new", "log"
 
+const asIsParameter = "as_is"
+
 // choirParameters lists the request parameters that have an effect.
 var choirParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
 	onlyNewParameter, predictor.Target, predictor.Rerank, logParameter, onlyParameter,
-	notParameter, titlesOutput, baselineAnswer}
+	notParameter, titlesOutput, baselineAnswer, asIsParameter}
 
 // knownParameters adds those that other clients, such as MLServer's, send with every request.
 var knownParameters = slices.Concat(choirParameters,

@@ -164,6 +164,9 @@ func (s *Server) scoreBatch(
 	if err != nil {
 		return a, err
 	}
+	if q.AsIs {
+		found.AcceptUnknown()
+	}
 	cut := 0
 	p := s.identify(m, rows, q.Identifiers)
 	logged := s.startRecording(m, &p, p.extended)

@@ -78,7 +78,8 @@ With --next, a model that was drafted with --horizon forecasts every item: choir
 --next 14 > forecast.csv. In a choir up directory, all shops answer unless you add --node. If the
 model has planned inputs, such as a discount, also pass a file with the item, the date and the plans.
 Add --cover 0.9 for the stock that lasts those steps nine times out of ten, and --on-hand FILE for
-the quantity to order.
+the quantity to order. Without --as-is, an unknown item gets no forecast, and a shop with fewer
+than 21 steps of sales gets no stock.
 
 A recommender predicts a customer's next purchases for customer=ID, and the items that go with others
 for history="ITEM ITEM". For an event log, pass any of session=ID, customer=ID, search=TERM and
@@ -129,7 +130,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	case at >= 0 && !strings.Contains(c.Values[at], "="):
 		return usererr.Usage(c.Values[at]+" cannot be combined with other inputs",
 			"score one file at a time, or pass KEY=VALUE for each input")
-	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "":
+	case c.Flags != rowsfile.Flags{AsIs: c.AsIs} || c.Format != "" || c.Schema != "":
 		return usererr.Usage("flags for reading a data file were given, but no data file was named",
 			"pass the file: choir predict MODEL FILE")
 	case c.isModelFile():
@@ -162,6 +163,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.NoLog {
 		parameters["log"] = false
+	}
+	if c.AsIs {
+		parameters["as_is"] = true
 	}
 	if c.OnlyNew {
 		parameters["only_new"] = true

@@ -50,7 +50,7 @@ func (s *scorer) mayLog() bool { return s.Logs || s.router != nil && len(s.Ident
 func (c *Command) scoringOptions() scoring.Request {
 	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
 		Candidates: c.Candidates, OnlyNew: c.OnlyNew, Target: c.Target,
-		Only: c.Only, Not: c.Not, Titles: c.Titles, Baseline: c.Baseline}
+		Only: c.Only, Not: c.Not, Titles: c.Titles, Baseline: c.Baseline, AsIs: c.AsIs}
 }
 
 // fileScorer returns a scorer that uses a model file.

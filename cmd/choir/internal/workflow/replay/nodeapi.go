@@ -114,6 +114,9 @@ func (f *Fleet) predict(
 		if f.table.history != nil && !repeats {
 			request["parameters"] = map[string]int{"k": itemsToRequest(some)}
 		}
+		if f.table.history == nil { // the ids come from the file, so an unknown series is a new one
+			request["parameters"] = map[string]bool{"as_is": true}
+		}
 		var reply inferResponse
 		if err := f.call(ctx, at, "/infer", request, &reply); err != nil {
 			return nil, nil, err
