@@ -39,6 +39,15 @@ func TestFedBuffByHand(t *testing.T) {
 	}
 }
 
+func TestFedBuffWithoutARateTakesFullSteps(t *testing.T) {
+	a, s := buffered(t, FedBuff{K: 2}, [][]int32{{2, -4}, {8, 12}}, []int{0, 3})
+	global := []float32{10, 20}
+	next, err := a.Arrived(global, nil, Buffered{Sum: s, Begun: global, Fleet: 5})
+	if err != nil || !slices.Equal(next, []float32{11.5, 20.5}) {
+		t.Errorf("%v, %v", next, err)
+	}
+}
+
 // Three updates have the deltas (1, -2), (8, 12) and (3, -1). The second is three steps stale and
 // the others are fresh. Multiplied by their discounts, the deltas are (1, -2), (4, 6) and (3, -1),
 // whose median is (3, -1). A server learning rate of 1/4 gives a quarter of that step. The rule's

@@ -1,11 +1,13 @@
 package fedavg
 
+import "cmp"
+
 // FedAvg is federated averaging (McMahan et al. 2017, "Communication-Efficient Learning of Deep
 // Networks from Decentralized Data", Algorithm 1): every node trains by SGD from the same model,
 // and the next model is the old one plus the weighted mean of the deltas. A Rate other than 1 gives
 // the generalised form with SGD on the server (Reddi et al. 2021, Algorithm 1).
 type FedAvg struct {
-	Rate    float64 // server learning rate; 1 gives standard FedAvg
+	Rate    float64 // server learning rate; 0 means 1, which gives standard FedAvg
 	Uniform bool    // weight all nodes equally instead of by their number of examples
 }
 
@@ -20,6 +22,8 @@ func (FedAvg) Local(l *Local) error {
 
 // Server implements Strategy.
 func (f FedAvg) Server(r *Round) error {
-	r.Move(f.Rate, r.Delta())
+	r.Move(f.rate(), r.Delta())
 	return nil
 }
+
+func (f FedAvg) rate() float64 { return cmp.Or(f.Rate, 1) }

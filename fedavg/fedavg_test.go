@@ -34,7 +34,7 @@ func TestNextByHand(t *testing.T) {
 	}{
 		{1, []float32{2.4, 0.1, -7}},
 		{0.25, []float32{1.35, 0.4, 0.5}},
-		{0, []float32{1, 0.5, 3}},
+		{0, []float32{2.4, 0.1, -7}}, // the zero value is standard FedAvg
 		{-1, []float32{-0.4, 0.9, 13}},
 	} {
 		got, err := serverStep(0.5, c.rate, global, sum)

@@ -1,13 +1,16 @@
 package fedavg
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // FedBuff is buffered asynchronous aggregation (Nguyen et al. 2022, "Federated Learning with
 // Buffered Asynchronous Aggregation", Algorithm 1). The server waits for K updates and moves the
 // model by their mean. If a node trained on a model that is now s server steps old, its update has
 // weight 1/√(1+s) (§5 of the paper).
 type FedBuff struct {
-	Rate float64 // server learning rate, η_g in the paper
+	Rate float64 // server learning rate, η_g in the paper; 0 means 1
 	K    int     // number of updates per server step
 }
 
@@ -29,6 +32,6 @@ func (FedBuff) Discount(stale int) float64 { return 1 / math.Sqrt(float64(1+stal
 // Arrive implements Asynchronous. As in the paper, older updates get a lower weight, and the
 // weighted sum is divided by the number of updates (K).
 func (f FedBuff) Arrive(a *Arrival) error {
-	a.Move(f.Rate*a.Discount, a.Delta)
+	a.Move(cmp.Or(f.Rate, 1)*a.Discount, a.Delta)
 	return nil
 }

@@ -52,7 +52,7 @@ func (f fedNova) Local(l *Local) error {
 
 // Server implements Strategy.
 func (f fedNova) Server(r *Round) error {
-	r.Move(f.Rate*r.Scalar(0), r.Delta())
+	r.Move(f.rate()*r.Scalar(0), r.Delta())
 	return nil
 }
 
