@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/holdout"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
@@ -23,4 +24,16 @@ func (c *Coordinator) canBacktest(cmd *choirv1.SubmitJob, spec *choirv1.JobSpec)
 	}
 	schema, err := jobspec.Schema(spec)
 	return err == nil && holdout.IsDated(schema)
+}
+
+// backtestChange describes a job update that changes only the backtest. It is nil for any other.
+func backtestChange(s *state.State, j *state.Job, cmd *choirv1.SubmitJob) []*choirv1.JobChange {
+	if !s.ReplacesBacktest(j, cmd) {
+		return nil
+	}
+	how := "replaced for later releases"
+	if cmd.Backtest == nil {
+		how = "removed from later releases"
+	}
+	return []*choirv1.JobChange{{Key: "backtest", How: how}}
 }

@@ -68,7 +68,8 @@ func (c *Coordinator) update(
 			(len(cmd.TableSettings) == 0 || bytes.Equal(currentTableSettings(j), cmd.TableSettings))
 	}
 	done := func(s *state.State) bool {
-		return hasSettings(s) && (len(cmd.Keys) == 0 || slices.Equal(s.Jobs[name].LatestKeys(), cmd.Keys))
+		return hasSettings(s) && !s.ReplacesBacktest(s.Jobs[name], cmd) &&
+			(len(cmd.Keys) == 0 || slices.Equal(s.Jobs[name].LatestKeys(), cmd.Keys))
 	}
 	repeated := hasSettings(s)
 	if !repeated && !req.Unmask {
@@ -88,6 +89,7 @@ func (c *Coordinator) update(
 			&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}, done)
 	}
 	change, immediate := c.routineChange(j, routine)
+	immediate = append(immediate, backtestChange(s, j, cmd)...)
 	if err == nil && change != nil {
 		err = c.proposer.Commit(ctx, change, nil)
 	}

@@ -15,7 +15,9 @@ func (c *Coordinator) previewUpdate(
 ) (_ *choirv1.SubmitJobReply, err error) {
 	const doing = "check job update"
 	change, immediate := c.routineChange(s.Jobs[cmd.Spec.Name], routine)
-	if !repeated {
+	backtest := backtestChange(s, s.Jobs[cmd.Spec.Name], cmd)
+	immediate = append(immediate, backtest...)
+	if !repeated || backtest != nil {
 		s, err = c.proposer.Preview(ctx, s,
 			&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}})
 	}

@@ -240,6 +240,8 @@ const (
 	SurplusFromFloor Feature = V7
 	// OwnBacktests lets a job's first run start with a backtest on each node's newest rows.
 	OwnBacktests Feature = V7
+	// BacktestUpdates applies a job update that changes only the backtest.
+	BacktestUpdates Feature = V7
 	// TimeColumns adds the column keys counter and timeOfDay.
 	TimeColumns Feature = V7
 	// CancelledLines lets a schema with totals have cancelled columns, and those have noneOf.

@@ -154,3 +154,20 @@ func (t *transition) updateBacktest(j *Job, u *Update) {
 		j.AfterBacktest = u.AfterBacktest
 	}
 }
+
+// ReplacesBacktest reports whether a job update repeats the settings of the job or of its pending
+// update, but with another backtest. The backtest is no part of the terms, so it changes at once.
+func (s *State) ReplacesBacktest(j *Job, c *choirv1.SubmitJob) bool {
+	b := baseline.BacktestOf(c.Backtest)
+	switch {
+	case !protocol.BacktestUpdates.In(s.Speaks()):
+		return false
+	case c.Backtest == nil && len(c.Keys) == 0: // only a job file can remove a backtest
+		return false
+	case j.HasUpdate(c):
+		return b != j.Update.Backtest
+	case c.Backtest == nil && j.Backtest.OnNodes:
+		return false
+	}
+	return j.HasSettings(c) && b != j.Backtest
+}

@@ -151,8 +151,14 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 		return fmt.Errorf("update job %s: %w: an earlier update has just taken effect; try again",
 			j.Name, ErrState)
 	}
-	// A file that spells the pending settings with other keys must not void their approval.
-	sameUpdate := len(c.Keys) > 0 && j.HasUpdate(c)
+	newBacktest := t.ReplacesBacktest(j, c)
+	if newBacktest && c.Backtest != nil && j.IsBacktesting() {
+		return fmt.Errorf("update job %s: %w: the job is making its own backtest; change the key "+
+			"backtest after that has ended", j.Name, ErrState)
+	}
+	// A file with the pending settings, but other keys or another backtest, must not void their
+	// approval.
+	sameUpdate := (len(c.Keys) > 0 || newBacktest) && j.HasUpdate(c)
 	if j.Update.Binds() && !sameUpdate {
 		return fmt.Errorf("update job %s: %w: an officer has approved a pending update that narrows "+
 			"the job's terms; wait for it to take effect, or ask an officer to run choir job approve "+
@@ -166,13 +172,21 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	}
 	if sameUpdate {
 		u := *j.Update
-		u.Keys = c.Keys
+		if len(c.Keys) > 0 {
+			u.Keys = c.Keys
+		}
+		if newBacktest {
+			u.Backtest = baseline.BacktestOf(c.Backtest)
+		}
 		j.Update = &u
 		return nil
 	}
 	if j.HasSettings(c) {
 		if len(c.Keys) > 0 {
 			j.Keys = c.Keys
+		}
+		if newBacktest {
+			j.Backtest = baseline.BacktestOf(c.Backtest)
 		}
 		if j.Update != nil {
 			t.record(&audit.UpdateSettled{Job: j.Name, Withdrawn: true, Spec: sha256.Sum256(j.Spec)})

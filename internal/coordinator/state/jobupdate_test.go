@@ -161,3 +161,34 @@ func TestAJobStoresTheKeysOfItsFile(t *testing.T) {
 	d.must(d.beginUpdate())
 	want("d", "d")
 }
+
+func TestAnUpdateOfOnlyTheBacktest(t *testing.T) {
+	s, e := stateAt(t, "groups", "enrolled")
+	d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli()}
+	update := func(cohort, rows int) {
+		d.tell(`submit_job { update: true terms: %s backtest { metric: "rmse" rows: %d } `+
+			windowedJob+` }`, quoted(d.job().Terms[:]), rows, cohort, given)
+	}
+	want := func(rows int64) {
+		t.Helper()
+		if got := d.job().Backtest.Rows; got != rows {
+			t.Fatalf("the backtest has %d rows, want %d", got, rows)
+		}
+	}
+	d.adopt(6)
+	d.tell(`submit_job { `+windowedJob+` }`, 2, given)
+	update(2, 100)
+	want(0) // logs of version 6 replay as before
+	d.adopt(7)
+	update(2, 100)
+	want(100)
+	update(3, 200)
+	records := d.before.Log.Size()
+	update(3, 300)
+	if d.before.Log.Size() != records {
+		t.Error("a new backtest alone replaced the pending update")
+	}
+	want(100)
+	d.must(d.beginUpdate())
+	want(300)
+}

@@ -56,3 +56,28 @@ func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUpdateOfAJobThatIsMaskedByDefaultSendsNoBacktest(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"job.yaml": "name: j\nschema: toy.yaml\nevery: 1d\narchitecture: {name: mlp}\n" +
+			"backtest: {metric: auc, value: 0.861, baseline: 0.5, rows: 812}\n",
+		"toy.yaml": "name: toy\nunit: row\nlabel: y\ncolumns:\n" +
+			"  - {name: x, kind: numeric, min: 0, max: 1}\n  - {name: y, kind: boolean}\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	path := filepath.Join(dir, "job.yaml")
+	first, err := Read(path, Overrides{}, io.Discard)
+	if err == nil {
+		err = first.maskByDefault()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	again, notes := updated(t, statusOf(first), path, current)
+	if again.Backtest != nil || !strings.Contains(notes, "computed without masks") {
+		t.Errorf("backtest %v, notes %q", again.Backtest, notes)
+	}
+}

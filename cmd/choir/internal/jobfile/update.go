@@ -53,6 +53,11 @@ func (s *Submission) resolveUpdate(
 	pending := s.repeatedUpdate(ctx, to, present)
 	kept, err := s.applyTo(ctx, to, cmp.Or(pending, present), stderr)
 	kept = append(kept, s.keepReleases(present)...)
+	if err == nil && s.Backtest != nil && s.masksByDefault() && jobspec.Declare(s.Spec).Masks.On {
+		s.Backtest = nil // as in maskByDefault
+		fmt.Fprintf(stderr, "%s: the backtest is left out, because it was computed without masks; "+
+			"remove the key\n", s.path)
+	}
 	if pending != nil {
 		s.Keys = nil // the update stays without keys, so that the file repeats it next time too
 	}
