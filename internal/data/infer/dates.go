@@ -86,6 +86,26 @@ func (d *drafter) timeColumn() (best *profile) {
 	return best
 }
 
+// NamesBackgroundDate reports whether a column's name suggests a date in the past of a customer or a
+// product, rather than the time of the row.
+func NamesBackgroundDate(name string) bool {
+	return backgroundNames.MatchString(name) || birthNames.MatchString(name)
+}
+
+// askAboutTime asks about a time column that was chosen for lack of a better one. Its name cannot
+// decide: a date of registration is the time of each row in a table of registrations.
+func (d *drafter) askAboutTime(out *Draft) {
+	when := d.timeColumn()
+	if when == nil || when.isTime || when.clock || !NamesBackgroundDate(when.name) {
+		return
+	}
+	out.Questions = append(out.Questions, Question{Flag: "time", Column: when.name,
+		Finding: "this date would decide which rows are the newest, but its name suggests that it " +
+			"describes a customer or a product",
+		Hint: "pass " + dialects.FlagText("time", when.name) + " if it says when each prediction is " +
+			"made, and otherwise " + dialects.FlagText("ignore", when.name)})
+}
+
 // isBetterTime reports whether p is more likely than an earlier column of the file to say when an
 // order was placed.
 func (d *drafter) isBetterTime(p, best *profile) bool {

@@ -257,6 +257,8 @@ func (d *drafter) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.askAboutTime(out)
+	d.askAboutGuests(out)
 	d.markInherited(out)
 	d.markTimesOfDay(out)
 	d.setZone(out)

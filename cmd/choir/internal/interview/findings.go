@@ -76,13 +76,13 @@ func (v *interview) askDelay() ([]Flag, error) {
 	return flagsFor(f.Flag, answer), err
 }
 
-// askLateTime asks about a time column that open rows lack.
+// askLateTime asks about a doubtful time column, such as one that open rows lack.
 func (v *interview) askLateTime() ([]Flag, error) {
 	f := v.finding("time")
 	if f == nil {
 		return nil, nil
 	}
-	answer, err := v.askAbout(f, question{text: "Is " + f.Column + " known before the prediction?",
+	answer, err := v.askAbout(f, question{text: "Does " + f.Column + " say when the prediction is made?",
 		words: []string{yes, no}, proposal: []string{no}})
 	if slices.Contains(answer, yes) {
 		return []Flag{{"time", f.Column}}, nil

@@ -32,7 +32,7 @@ func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) {
 		}
 	}
 	for _, name := range names {
-		if from.Time != "" && !strings.EqualFold(name, from.Time) {
+		if !strings.EqualFold(name, from.Time) && (from.Time != "" || infer.NamesBackgroundDate(name)) {
 			continue
 		}
 		s := withTimeColumn(*d.Schema, name)

@@ -65,3 +65,29 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 				`\nstatus +cancelled .* counts: "paid", "sent", skips: `)},
 	})
 }
+
+func TestDraftAsksAboutOneIDForAllGuests(t *testing.T) {
+	// Every `every`th order has the id, and the other customers have about five orders each.
+	log := func(id string, every int) []string {
+		return all(rows("order_id,customer_id,ordered_at,sku", 600, func(i int) string {
+			order, who := i/2, id
+			if order%every != 0 {
+				who = fmt.Sprint(1 + order%59)
+			}
+			return fmt.Sprintf("N%d,%s,%s,%s", 1000+order, who,
+				time.Unix(1_750_000_000+int64(order)*5000, 0).UTC().Format(time.DateTime), teas(i))
+		}))
+	}
+	events := strings.ReplaceAll(eventLog("at,session_id,user_id,sku,event_name",
+		"time session user item view|cart"), ",100,", ",guest,")
+	missing := func(id string) string { return `customer_id: the id "` + id + `".*\n.*` }
+	checkDrafts(t, map[string]draftCase{
+		"a word":          {files: log("Guest", 50), refusal: missing("Guest") + "--missing Guest.*--as-is"},
+		"a placeholder":   {files: log("0", 10), refusal: missing("0") + "empty those cells"},
+		"a busy id":       {files: log("500", 2), refusal: missing("500") + "empty those cells"},
+		"a confirmed id":  {files: log("500", 2), asIs: true, want: all("baskets: true")},
+		"a good customer": {files: log("500", 5), want: all("baskets: true")},
+		"customer 0":      {files: log("0", 50), want: all("baskets: true")},
+		"an event log":    {files: all(events), refusal: `user_id: the id "guest"`},
+	})
+}

@@ -66,11 +66,12 @@ func TestDraftJoinsDateAndTime(t *testing.T) {
 		"JSON": {files: all(objects), want: all("timeOfDay: .time.")},
 		"two pairs": {files: withCells("order_date,order_time,ship_date,ship_time", twice),
 			want: all("order_date, .*timeOfDay: .order_time.", "ship_date, .*timeOfDay: .ship_time.")},
-		"Japanese":       {files: withCells("注文日,注文時間", split), want: all("timeOfDay: .注文時間.")},
-		"other subjects": {files: withCells("signup_date,call_time", split), not: all("timeOfDay")},
-		"a duration":     {files: withCells("date,time_taken", split), not: all("timeOfDay")},
-		"no time word":   {files: withCells("date,prep", split), not: all("timeOfDay")},
-		"another event":  {files: withCells("date,delivered_time", split), not: all("timeOfDay")},
+		"Japanese": {files: withCells("注文日,注文時間", split), want: all("timeOfDay: .注文時間.")},
+		"other subjects": {files: withCells("signup_date,call_time", split), not: all("timeOfDay"),
+			flags: DraftFlags{Time: "signup_date"}},
+		"a duration":    {files: withCells("date,time_taken", split), not: all("timeOfDay")},
+		"no time word":  {files: withCells("date,prep", split), not: all("timeOfDay")},
+		"another event": {files: withCells("date,delivered_time", split), not: all("timeOfDay")},
 		"a bare name": {files: withCells("order_date,Uhrzeit,prep",
 			func(i int) string { return split(i) + ",00:12:30" }), want: all("timeOfDay: .Uhrzeit.")},
 		"two names": {files: append(withCells("Date,Time", split), withCells("Date,Uhrzeit", later)...),
@@ -82,5 +83,18 @@ func TestDraftJoinsDateAndTime(t *testing.T) {
 			not: all("timeOfDay")},
 		"one shop of two": {files: append(withCells("Date", whole), withCells("Date,Time", split)...),
 			jointOnly: true, want: all("timeOfDay: .Time.")},
+	})
+}
+
+func TestDraftAsksAboutALoneBackgroundDate(t *testing.T) {
+	day := func(i int) string { return fmt.Sprintf("2024-%02d-%02d", 1+i%12, 1+i%28) }
+	lone := withCells("member_since", day)
+	both := withCells("member_since,ordered_at", func(i int) string { return day(i) + ",2026" + day(i)[4:] })
+	checkDrafts(t, map[string]draftCase{
+		"alone": {files: lone, refusal: `column member_since: .*\n.*--time member_since.*--ignore member_since`},
+		"confirmed": {files: lone, flags: DraftFlags{Time: "member_since"},
+			want: all("member_since, kind: time")},
+		"ignored":           {files: lone, flags: DraftFlags{Ignore: all("member_since")}, not: all("kind: time")},
+		"with another date": {files: both, want: all("ordered_at, kind: time")},
 	})
 }
