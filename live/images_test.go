@@ -110,7 +110,11 @@ func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for _, row := range datasets.SplitFor(s, rows, rows[:1], 0).Train {
+	parts, err := datasets.SplitFor(s, rows, rows[:1], 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range parts.Train {
 		images = append(images, number[&row[0]])
 	}
 	return images

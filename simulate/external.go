@@ -217,6 +217,9 @@ func (t *trial) lacksAccuracy() bool {
 
 // encodeModel returns the contents of the model file for params.
 func (t *trial) encodeModel(params []float32) ([]byte, error) {
+	if t.trainers == nil && isLongRegression(t.data) {
+		return encodeInTargetUnits(t.algorithm.Network, params, t.data.Statistics)
+	}
 	if t.trainers == nil {
 		return model.EncodeTrained(t.algorithm.Network, params, t.data.Schema, t.data.Statistics)
 	}

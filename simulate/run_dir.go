@@ -42,6 +42,8 @@ const (
 	tailsFile = "tails"
 	// seriesFile, inside testbedDir, exists if the run reads arrays as time series.
 	seriesFile = "series"
+	// newestFile, inside testbedDir, exists if the run tests on the newest rows.
+	newestFile = "newest"
 )
 
 // Founded reports whether a run's directory (RunConfig.Dir) contains a saved federation from which
@@ -90,7 +92,8 @@ func (t *trial) openRunDir() (_ *runDir, err error) {
 		testbed:    filepath.Join(t.cfg.Dir, testbedDir), run: identity, resumed: Founded(t.cfg.Dir),
 		close: func() error { unlock(); return nil },
 	}
-	markers := map[string]bool{tailsFile: t.tails, seriesFile: t.data.Steps > 0}
+	markers := map[string]bool{tailsFile: t.tails, seriesFile: t.data.Steps > 0,
+		newestFile: t.data.TestsNewest}
 	if err := s.prepare(t.cfg.Dir, t.result.Inputs, markers); err != nil {
 		unlock()
 		return nil, err

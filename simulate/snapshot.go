@@ -32,6 +32,7 @@ type Snapshot struct {
 	planned  *int      // Experiment.Rounds; nil in snapshots from older versions
 	tails    bool      // see trial.tails
 	series   bool      // whether the run reads arrays as time series; see dataToLoad
+	newest   bool      // see dataset.Dataset.TestsNewest
 	global   []float32 // parameters of the global model at the end of the round
 	// state that the strategy keeps on the coordinators between rounds
 	state [][]float32
@@ -66,6 +67,7 @@ type snapshotHeader struct {
 	Planned    *int   `json:"planned_rounds,omitempty"`
 	Tails      bool   `json:"tails,omitempty"`
 	Series     bool   `json:"time_series,omitempty"`
+	Newest     bool   `json:"tests_newest,omitempty"`
 	Result     Result `json:"result"`
 	Parameters int    `json:"parameters"` // length of each vector in the snapshot
 	State      int    `json:"state"`      // number of server state vectors
@@ -94,7 +96,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.clientStates)), Async: s.async,
 		Compared: s.bestRound, Steps: s.steps, Differences: s.diffSizes, Planned: s.planned,
-		Tails: s.tails, Series: s.series, Scheduled: s.scheduled,
+		Tails: s.tails, Series: s.series, Newest: s.newest, Scheduled: s.scheduled,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -189,7 +191,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		// The run uses real coordinators and nodes (fidelity: system). They store the model and all
 		// other state themselves, so the snapshot contains no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
-			diffSizes: h.Differences, tails: h.Tails, series: h.Series}, nil
+			diffSizes: h.Differences, tails: h.Tails, series: h.Series, newest: h.Newest}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, errTorn
 	// Reject a header that lists more node state than the body can hold. The check divides, because
@@ -213,7 +215,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 		clientStates: map[int][][]float32{}, steps: h.Steps, diffSizes: h.Differences,
 		nodeStates: states, strategy: h.Strategy, planned: h.Planned, tails: h.Tails,
-		scheduled: h.Scheduled, series: h.Series}
+		scheduled: h.Scheduled, series: h.Series, newest: h.Newest}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.clientStates[node] = take(h.Memory)
@@ -238,6 +240,8 @@ func (t *trial) identityWith(rounds int, inputs map[string]string) (_ string, er
 	// Exclude the `personalise` setting from the hash, because it does not affect any training
 	// round.
 	x.Personalise = nil
+	// The model's shape implies the task, and runs that started without the key may now need it.
+	x.Data.Task = ""
 	var settings any = &x
 	if inputs != nil {
 		if settings, err = filedigest.Settings(&x, inputs, filedigest.Unnamed); err != nil {
@@ -327,6 +331,7 @@ func (t *trial) saveSnapshot(s *Snapshot) (err error) {
 	s.diffSizes, s.planned, s.tails = t.diffSizes, new(t.exp.Rounds), t.tails
 	s.scheduled = t.scheduled()
 	s.series = t.data.Steps > 0
+	s.newest = t.data.TestsNewest
 	s.Result = *t.timedResult()
 	if t.validator != nil {
 		s.bestRound = new(t.validator.bestRoundState)

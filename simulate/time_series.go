@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 )
@@ -66,4 +67,24 @@ func withSteps(layers []model.LayerSpec, d *dataset.Dataset) []model.LayerSpec {
 		all = append(all, l)
 	}
 	return all
+}
+
+// isLongRegression reports whether d holds a regression on series that no schema can describe.
+func isLongRegression(d *dataset.Dataset) bool {
+	return d.Steps > 0 && d.Schema != nil && d.Schema.Features() < d.Train.Values()
+}
+
+// encodeInTargetUnits encodes a regression model without a schema. The file then lacks the
+// statistics that undo the standardisation of the targets, so an added last layer does that.
+func encodeInTargetUnits(n *model.Network, params []float32, stats *schemas.Statistics) ([]byte, error) {
+	spec := n.Spec()
+	spec.Layers = append(slices.Clip(spec.Layers), model.LayerSpec{Name: "target_units", Kind: "scale"})
+	scaled, err := spec.Compile()
+	if err != nil {
+		return nil, err
+	}
+	shift, scale := stats.TargetScale()
+	weights := slices.Repeat([]float32{float32(scale)}, n.Outputs())
+	biases := slices.Repeat([]float32{float32(shift)}, n.Outputs())
+	return model.EncodeNetwork(scaled, slices.Concat(params, weights, biases))
 }

@@ -171,10 +171,31 @@ func TestLongSeriesAreNotImages(t *testing.T) {
 		if m, err := model.DecodeAny(file); err != nil || m.Schema != nil {
 			t.Errorf("%d outputs: the saved model has a schema, or does not load: %v", outputs, err)
 		}
-		if _, regresses := r.Figures["rmse"]; regresses != (outputs == 1) ||
-			regresses != strings.Contains(fmt.Sprint(r.Notes), "multiply its output by") {
-			t.Errorf("%d outputs: metrics %v, notes %q", outputs, r.Figures, r.Notes)
+		if _, regresses := r.Figures["rmse"]; regresses != (outputs == 1) {
+			t.Errorf("%d outputs: metrics %v", outputs, r.Figures)
 		}
+	}
+}
+
+// All series are equal, so the saved model's one prediction must give the reported error.
+func TestARegressionOnLongSeriesPredictsInTheFilesUnits(t *testing.T) {
+	y := []float32{9000.5, 9100, 9200, 9300, 9400, 9500, 9600, 9700, 9800, 9900}
+	e := seriesExperiment(t, make([]float32, 10*4200), []int{10, 42, 100}, y, 1)
+	e.Data.Test = e.Data.Path
+	e.Rounds = 1
+	r, file := runAndSave(t, e)
+	m, err := model.DecodeAny(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := make([]float32, 1)
+	model.NewPredictor(m.Network, m.Params).Predict(make([]float32, 4200), out)
+	squares := 0.
+	for _, target := range y {
+		squares += math.Pow(float64(out[0]-target), 2)
+	}
+	if rmse := math.Sqrt(squares / 10); math.Abs(rmse-r.Figures["rmse"]) > 1 {
+		t.Errorf("the saved model predicts %v, with an RMSE of %v; metrics %v", out[0], rmse, r.Figures)
 	}
 }
 

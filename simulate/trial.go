@@ -146,7 +146,14 @@ func (t *trial) load() (err error) {
 	}
 	t.cfg.Stage("reading data")
 	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).LoadRows(t.dataToLoad(), t.cfg.Seed)
-	return err
+	if err != nil {
+		return err
+	}
+	if t.data.TestsNewest && t.startedWithout(newestFile, func(s *Snapshot) bool { return s.newest }) {
+		return errors.New("the run cannot be continued: it has trained on the newest rows, which are " +
+			"now the test rows of a table with history features; start it again in a new directory")
+	}
+	return nil
 }
 
 // sequenceNote tells the author of an experiment on a purchase log that a job trains another model.

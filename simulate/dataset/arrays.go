@@ -75,6 +75,9 @@ func (a *arrayLoader) readSplits(seed uint64) (err error) {
 	if s.Path == "" {
 		return errors.New("path is required; see " + arrays.Guide)
 	}
+	if s.Task != "" && s.Task != classification && s.Task != regression {
+		return setting.Errorf("task", " is %.40q; expected %s or %s", s.Task, classification, regression)
+	}
 	if err := setting.CheckRange("size", float64(s.Size), 0, schemas.MaxPixels); err != nil {
 		return err
 	}

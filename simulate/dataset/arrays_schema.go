@@ -2,6 +2,7 @@ package dataset
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -20,6 +21,12 @@ const maxClasses = 1 << 15
 // usualClasses is the most classes that numeric labels can have without looking like amounts.
 const usualClasses = 1000
 
+// The values of DataSettings.Task.
+const (
+	classification = "classification"
+	regression     = "regression"
+)
+
 // setLabels sets the labels and, if possible, a schema. The schema tells the simulator the task,
 // and lets the saved model predict from files.
 func (a *arrayLoader) setLabels(d *Dataset) error {
@@ -31,7 +38,7 @@ func (a *arrayLoader) setLabels(d *Dataset) error {
 	d.Train.Classes, d.Test.Classes = classes, classes
 	d.Schema = d.arraySchema(label)
 	if d.Schema == nil && label.Kind == schemas.Numeric {
-		return fmt.Errorf("float labels select regression, which needs at most %d features, or grey "+
+		return fmt.Errorf("regression needs at most %d features, or grey "+
 			"or RGB images with pixels as uint8 or from 0 to 1, or time series and a recurrent "+
 			"first layer", schemas.MaxColumns-1)
 	}
@@ -45,10 +52,6 @@ func (a *arrayLoader) setLabels(d *Dataset) error {
 		}
 		if label.Kind == schemas.Numeric {
 			shift, scale = d.Statistics.TargetScale()
-		}
-		if d.Steps > 0 && d.Schema.Features() < d.Train.Values() {
-			a.warn(fmt.Sprintf("the series are too long for choir predict; to get a label from "+
-				"the saved model, multiply its output by %g and add %g", scale, shift))
 		}
 	}
 	targets := make([]float32, len(y))
@@ -79,32 +82,45 @@ func (a *arrayLoader) parseLabels() (y []float64, c schemas.Column, err error) {
 		y, whole = append(y, v), whole && v == math.Trunc(v)
 	}
 	low, high := slices.Min(y), slices.Max(y)
-	// Classes are numbered from 0 or 1.
-	numbered := whole && low >= 0 && high <= float64(min(len(names), usualClasses))
+	task := cmp.Or(a.settings.Task, impliedTask(stored, whole, low, high, len(names)))
 	switch {
 	case low == high:
 		return nil, c, fmt.Errorf("every label is %.40q; expected at least two values", names[0])
-	case stored == arrays.Floats && !(numbered && high == float64(len(names)-1)):
+	case task == "":
+		return nil, c, fmt.Errorf("the labels are %d different whole numbers from %.0f to %.0f, which "+
+			"could be classes or amounts; set data.task to %s or %s", len(names), low, high,
+			classification, regression)
+	case task == regression && stored == arrays.Strings:
+		return nil, c, errors.New("data.task is regression, but the labels are strings")
+	case task == regression:
 		c.Kind, c.Min, c.Max = schemas.Numeric, low, high
-		if numbered || whole && len(names) <= 10 {
-			a.warn("the labels are floats, so the task is regression; store classes as integers")
-		}
+	case !whole:
+		return nil, c, errors.New("data.task is classification, but some labels are not whole numbers")
 	case low < 0 || high >= maxClasses:
 		return nil, c, fmt.Errorf("the labels range from %.0f to %.0f; number classes from 0 to at most "+
-			"%d, remove unlabelled examples, or store regression targets as floats", low, high,
-			maxClasses-1)
+			"%d, remove unlabelled examples, or set data.task to regression", low, high, maxClasses-1)
 	case stored == arrays.Strings:
 		c.Categories = names
 	default:
-		if !numbered {
-			a.warn(fmt.Sprintf("the labels are integers, so the task has %.0f classes, of which %d "+
-				"occur; for regression, store them as floats", high+1, len(names)))
-		}
 		for class := range int(high) + 1 {
 			c.Categories = append(c.Categories, strconv.Itoa(class))
 		}
 	}
 	return y, c, nil
+}
+
+// impliedTask returns the task of labels with n distinct values from low to high, or "" if they could
+// be classes as well as amounts.
+func impliedTask(stored arrays.LabelType, whole bool, low, high float64, n int) string {
+	const fewValues = 10
+	numbered := whole && (low == 0 || low == 1) && high-low == float64(n-1) && high <= usualClasses
+	switch {
+	case stored == arrays.Strings, numbered && (stored == arrays.Integers || low == 0):
+		return classification
+	case stored == arrays.Integers, numbered, whole && n <= fewValues:
+		return ""
+	}
+	return regression
 }
 
 // arraySchema returns a schema whose features are exactly the data set's inputs. It returns nil if

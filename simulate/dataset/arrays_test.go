@@ -96,7 +96,9 @@ func TestArrayRefusals(t *testing.T) {
 		"array y: an object array is a pickle": {Path: "object.npz"},
 		`the dtype is "<c16"`:                  {Path: "complex.npz"},
 		"add a trainer":                        {Path: "one-hot.npz"},
-		"range from -1 to 1":                   {Path: "negative.npz"},
+		"range from -1 to 1":                   {Path: "negative.npz", Task: classification},
+		"set data.task to":                     {Path: "negative.npz"},
+		`task is "classes"`:                    {Path: "flat.npz", Task: "classes"},
 		`no array x, only ["arr_0"`:            {Path: "unnamed.npz"},
 		"x_test has non-uint8":                 {Path: "mixed.npz"},
 		"shape [6 10 1]":                       {Path: "nhwc.npz", Test: "grey.npz"},
@@ -166,25 +168,44 @@ func TestClientsNamedLikeSplitsAreRefused(t *testing.T) {
 	}
 }
 
-func TestDoubtfulLabelTypesAreReported(t *testing.T) {
+func TestAmbiguousLabelsNeedATask(t *testing.T) {
+	const ambiguous, amounts = "set data.task to classification or", "numeric 0"
 	for _, c := range []struct {
 		stored         arrays.LabelType
-		first, step, n int
-		want           string
+		first, step, n float64
+		task, want     string // the kind and the number of classes, or the error
 	}{
-		{arrays.Integers, 60, 7, 50, "as floats"}, {arrays.Integers, 0, 1, 3000, "as floats"},
-		{arrays.Integers, 1, 1, 1000, "[]"}, {arrays.Floats, 60, 7, 50, "[]"},
-		{arrays.Floats, 0, 1, 3000, "[]"}, {arrays.Floats, 1, 1, 26, "as integers"},
-		{arrays.Floats, -1, 2, 2, "as integers"},
+		{arrays.Integers, 60, 7, 50, "", ambiguous},
+		{arrays.Integers, 60, 7, 50, regression, amounts},
+		{arrays.Integers, 0, 1, 3000, "", ambiguous},
+		{arrays.Integers, 0, 2, 2, "", ambiguous},
+		{arrays.Integers, 3, 5, 2, "", ambiguous},
+		{arrays.Integers, 3, 5, 2, classification, "category 9"},
+		{arrays.Integers, 1, 1, 1000, "", "category 1001"},
+		{arrays.Integers, -1, 2, 2, classification, "range from -1 to 1"},
+		{arrays.Floats, 60, 7, 50, "", amounts},
+		{arrays.Floats, 0, 1, 3000, "", amounts},
+		{arrays.Floats, 0, 1, 5, "", "category 5"},
+		{arrays.Floats, 0, 1, 5, regression, amounts},
+		{arrays.Floats, 1, 1, 26, "", ambiguous},
+		{arrays.Floats, 1, 1, 26, classification, "category 27"},
+		{arrays.Floats, -1, 2, 2, "", ambiguous},
+		{arrays.Floats, 0, .5, 3, classification, "not whole numbers"},
+		{arrays.Strings, 3, 5, 2, "", "category 2"},
+		{arrays.Strings, 3, 5, 2, regression, "are strings"},
 	} {
-		a := arrayLoader{first: &arrays.Examples{LabelType: c.stored}}
-		for i := range c.n {
-			a.first.Labels = append(a.first.Labels, fmt.Sprint(c.first+i*c.step))
+		a := arrayLoader{first: &arrays.Examples{LabelType: c.stored}, settings: DataSettings{Task: c.task}}
+		for i := range int(c.n) {
+			a.first.Labels = append(a.first.Labels, fmt.Sprint(c.first+float64(i)*c.step))
 			a.train = append(a.train, example{a.first, i})
 		}
-		_, _, err := a.parseLabels()
-		if err != nil || !strings.Contains(fmt.Sprint(a.warnings), c.want) {
-			t.Errorf("%v: warnings %q, %v", c, a.warnings, err)
+		_, label, err := a.parseLabels()
+		got := fmt.Sprintf("%s %d", label.Kind, len(label.Categories))
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%v: got %s", c, got)
 		}
 	}
 }

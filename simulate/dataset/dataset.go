@@ -47,6 +47,9 @@ type DataSettings struct {
 	// Parquet, it is the column named label, or the only candidate. For "trainer": the array of
 	// classes that partitions use.
 	Label string `json:"label,omitempty" yaml:"label"`
+	// For the "arrays" data set: classification or regression. It is required if the labels could be
+	// either, such as the integers 3 and 8.
+	Task string `json:"task,omitempty" yaml:"task"`
 	// For the "arrays" data set: resize Parquet images to this height and width.
 	Size int `json:"size,omitempty" yaml:"size" usual:"the stored size"`
 	// Series makes the "arrays" data set read time series. An experiment derives it from its
@@ -122,6 +125,8 @@ type Dataset struct {
 	// Steps is the length of the time series that the "arrays" data set holds, or 0. A series that
 	// a schema can describe is a flat vector, one step after another.
 	Steps int
+	// TestsNewest is true if the test rows are the newest rows of the training file.
+	TestsNewest bool
 	// TestHas lists, for each test example, the items that its owner already has. Recommenders
 	// exclude these items. It may be nil.
 	TestHas [][]int32
@@ -217,7 +222,8 @@ var dataSets = map[string]datasetInfo{
 	"blobs":             {[]string{"examples", "features", "classes"}, nil, always, generateBlobs},
 	"rows":              {[]string{"path", "test", "schema", "by", "read"}, nil, always, loadUserRows},
 
-	arraysName: {[]string{"path", "test", "by", "label", "size"}, nil, lacksTestArrays, loadArrays},
+	arraysName: {[]string{"path", "test", "by", "label", "task", "size"}, nil, lacksTestArrays,
+		loadArrays},
 
 	TrainerName: {[]string{"path", "examples", "by", "label"}, nil, never, loadTrainerData},
 }
@@ -251,7 +257,7 @@ func (s *DataSettings) find() (datasetInfo, error) {
 		{"next", s.Next != ""}, {"validate", s.Validate}, {"alpha", s.Alpha != 0},
 		{"beta", s.Beta != 0}, {"iid", s.IID}, {"examples", s.Examples != 0},
 		{"features", s.Features != 0}, {"classes", s.Classes != 0}, {"users", s.Users != 0},
-		{"label", s.Label != ""}, {"size", s.Size != 0},
+		{"label", s.Label != ""}, {"task", s.Task != ""}, {"size", s.Size != 0},
 	} {
 		if f.set && !slices.Contains(d.keys, f.key) {
 			return d, setting.Errorf(f.key, " does not apply to %s, only to %s", s.Name,

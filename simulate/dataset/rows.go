@@ -89,7 +89,10 @@ func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 		// customer may have rows in both.
 		r.schema.Gather(slices.Concat(r.all, r.test))
 	}
-	parts := datasets.SplitFor(r.schema, r.all, r.test, seed)
+	parts, err := datasets.SplitFor(r.schema, r.all, r.test, seed)
+	if err != nil {
+		return nil, err
+	}
 	if r.validate {
 		parts.Held = parts.Validation
 	}
@@ -105,6 +108,7 @@ func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 		TrainRows: parts.Train, TestRows: parts.Held,
 		TestHas: owned.Before(parts.Held), ValidationRows: parts.Validation,
 		ValidationHas: owned.Before(parts.Validation),
+		TestsNewest:   r.test == nil && r.schema.History != nil,
 	}
 	if r.natural != "" {
 		if d.Columns[r.natural], err = ownersOf(r.all, r.owners, parts.Train); err != nil {

@@ -18,16 +18,32 @@ type Parts struct {
 // The split is stratified if the label is a boolean or a category. Split does not modify rows, and
 // the result shares their memory. If the schema has a group column, it divides whole groups. With
 // Schema.SplitBy, it divides dated rows as a node with a test split does.
+//
+// With history features, the test rows are the newest fifth instead, and the rows whose labels are
+// unknown by then are left out. There are no test rows if the period is too short for that.
 func Split(s *schemas.Schema, rows []schemas.Row, seed uint64) Parts {
-	return splitByTenths(s, rows, seed, 7, 8)
+	if s.History == nil {
+		return splitByTenths(s, rows, seed, 7, 8)
+	}
+	earlier, newest := splitNewest(s, rows)
+	return splitWithTest(s, earlier, newest, seed)
 }
 
 // SplitFor is like Split, but lets the caller supply the test split (`test`). It divides `rows`
-// into 90 % training rows and 10 % validation rows. If `test` is nil, SplitFor just calls Split.
-func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
-	if test == nil {
-		return Split(s, rows, seed)
+// into 90 % training rows and 10 % validation rows. If `test` is nil, SplitFor calls Split, and
+// returns an error if the period is too short.
+func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) (Parts, error) {
+	if test != nil {
+		return splitWithTest(s, rows, test, seed), nil
 	}
+	p := Split(s, rows, seed)
+	if s.History != nil && p.Held == nil {
+		return Parts{}, errShortPeriod
+	}
+	return p, nil
+}
+
+func splitWithTest(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	p := splitByTenths(s, rows, seed, 9, 10)
 	p.Held = test
 	return p

@@ -3,6 +3,7 @@ package datasets_test
 import (
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"choir.example/internal/data/datasets"
@@ -70,14 +71,60 @@ func TestSplitForOtherRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	test := rows[:50]
-	p := datasets.SplitFor(s, rows[50:1050], test, 3)
+	p, err := datasets.SplitFor(s, rows[50:1050], test, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if len(p.Train) < 898 || len(p.Train) > 900 || len(p.Train)+len(p.Validation) != 1000 ||
 		len(p.Held) != 50 || &p.Held[0] != &test[0] {
 		t.Errorf("%d, %d and %d rows", len(p.Train), len(p.Validation), len(p.Held))
 	}
-	if a, b := datasets.SplitFor(s, rows, nil, 3),
-		datasets.Split(s, rows, 3); len(a.Train) != len(b.Train) || len(a.Held) != len(b.Held) {
+	a, err := datasets.SplitFor(s, rows, nil, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b := datasets.Split(s, rows, 3); len(a.Train) != len(b.Train) || len(a.Held) != len(b.Held) {
 		t.Errorf("without rows to test with: %d and %d rows, want %d and %d", len(a.Train), len(a.Held),
 			len(b.Train), len(b.Held))
+	}
+}
+
+func TestHistoryIsTestedOnTheNewestRows(t *testing.T) {
+	const start, day = 20_000 * 86400, 86400
+	for name, c := range map[string]struct {
+		delay, horizon  string
+		days, lastKnown int
+	}{
+		"events":         {delay: "5d", days: 100, lastKnown: 75},
+		"series":         {horizon: "7d", days: 100, lastKnown: 73},
+		"a short period": {delay: "70d", days: 100},
+		"one day":        {delay: "1h", days: 1},
+	} {
+		h := &schemas.History{By: []string{schemas.NodeEntity}, Horizon: c.horizon}
+		if c.horizon != "" {
+			h.Step = "1d"
+		}
+		s := &schemas.Schema{Label: "y", LabelDelay: c.delay, History: h, Columns: []schemas.Column{
+			{Name: "at", Kind: schemas.Time}, {Name: "y", Kind: schemas.Numeric, Max: 9}}}
+		rows := []schemas.Row{{math.NaN(), 1}}
+		for i := range 3 * c.days {
+			rows = append(rows, schemas.Row{float64(start + i%c.days*day), 1})
+		}
+		p, err := datasets.SplitFor(s, rows, nil, 1)
+		if c.lastKnown == 0 {
+			if err == nil || !strings.Contains(err.Error(), "too short a period") {
+				t.Errorf("%s: got the error %v", name, err)
+			}
+			continue
+		}
+		earlier := slices.Concat(p.Train, p.Validation)
+		if err != nil || len(p.Held) != 60 || len(earlier) != 1+3*(c.lastKnown+1) || p.Validation == nil {
+			t.Errorf("%s: %d earlier and %d test rows, error %v", name, len(earlier), len(p.Held), err)
+		}
+		if slices.ContainsFunc(p.Held, func(r schemas.Row) bool { return r[0] < start+80*day }) ||
+			slices.ContainsFunc(earlier,
+				func(r schemas.Row) bool { return r[0] > float64(start+c.lastKnown*day) }) {
+			t.Errorf("%s: the splits overlap in time", name)
+		}
 	}
 }

@@ -65,7 +65,8 @@ The examples are divided into training, validation and test splits:
   online-retail     test is each customer's last product;
                     validation is the product before it
   a data file       70 %, 10 % and 20 %; with --test, 90 % and 10 %;
-                    with splitBy in the schema, every fifth day is held out
+                    with splitBy in the schema, every fifth day is held out;
+                    with history in the schema, test is the newest fifth
 
 These architectures take IDs as input, and go with the following public data sets:
 

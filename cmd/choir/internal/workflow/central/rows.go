@@ -30,7 +30,10 @@ func splitRows(s Source) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	split := datasets.SplitFor(schema, s.Rows.Train, s.Rows.Test, s.Seed)
+	split, err := datasets.SplitFor(schema, s.Rows.Train, s.Rows.Test, s.Seed)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.Name, err)
+	}
 	train, validation, test, stats, err := split.Sets(schema)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name, err)
