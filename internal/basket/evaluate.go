@@ -61,33 +61,39 @@ func (r *Recommender) validate(tune bool) (outcomes []Outcome) {
 
 // Test evaluates the current weights on the baskets that consist of Test rows, oldest first. If
 // there are more than `limit`, it takes an evenly spaced sample.
-func (r *Recommender) Test(limit int) []Outcome { return r.testSince(math.Inf(-1), limit) }
+func (r *Recommender) Test(limit int) []Outcome { return r.test(testRows(math.Inf(-1), limit)) }
 
-// TestRecent is like Test, but skips baskets from the training period, such as those of an old
-// export that was imported late.
+// TestRecent evaluates what a node served before the Test rows arrived. It skips baskets from the
+// training period, such as those of an old export that was imported late.
+//
+// Unlike Test, it predicts no basket from other Test rows, so it has no outcomes for a node's first
+// import. An event is still predicted from all earlier ones, because requests can bring those.
 func (r *Recommender) TestRecent(limit int) []Outcome {
-	if since := r.Log.holdout().time; !math.IsInf(since, 1) {
-		return r.testSince(since, limit)
+	since := r.Log.holdout().time
+	if math.IsInf(since, 1) && r.events != nil {
+		return r.Test(limit)
 	}
-	return r.Test(limit)
+	recent := testRows(since, limit)
+	recent.hidesTest = true
+	return r.test(recent)
 }
 
-// TestUnseen is like TestRecent, but adds the held-out baskets that a test split reserves. Tune and
-// Validate never score those.
+// TestUnseen is like Test, but skips baskets from the training period, and adds the held-out ones that
+// a test split reserves. Tune and Validate never score those.
 func (r *Recommender) TestUnseen(limit int) []Outcome {
 	held := r.Log.holdout()
-	return r.test(selection{func(customer, time float64, use Use) bool {
+	return r.test(selection{limit: limit, has: func(customer, time float64, use Use) bool {
 		if use == Test {
 			return time >= held.time || math.IsInf(held.time, 1)
 		}
 		return held.has(customer, time) && r.Log.reserves(customer)
-	}, limit})
+	}})
 }
 
-func (r *Recommender) testSince(since float64, limit int) []Outcome {
-	return r.test(selection{func(_, time float64, use Use) bool {
+func testRows(since float64, limit int) selection {
+	return selection{limit: limit, has: func(_, time float64, use Use) bool {
 		return use == Test && time >= since
-	}, limit})
+	}}
 }
 
 func (r *Recommender) test(baskets selection) (outcomes []Outcome) {
@@ -123,13 +129,15 @@ func (r *Recommender) measure(customer float64, t *target, c choice) Outcome {
 type selection struct {
 	has   func(customer, time float64, use Use) bool
 	limit int
+	// hidesTest is true if Test rows count neither in histories nor in popularity.
+	hidesTest bool
 }
 
 func (r *Recommender) heldOut() selection {
 	held := r.Log.holdout()
-	return selection{func(customer, time float64, use Use) bool {
+	return selection{limit: r.Log.maxHeldOut(), has: func(customer, time float64, use Use) bool {
 		return use != Test && held.has(customer, time) && !r.Log.reserves(customer)
-	}, r.Log.maxHeldOut()}
+	}}
 }
 
 // replay calls `each` for the selected baskets in time order. During a call, r.signals holds what
@@ -149,9 +157,14 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 	var events []event
 	recent := &popularity{}
 	recent.grow(l.Items.Len())
+	count := func(e event) {
+		if !baskets.hidesTest || e.use != Test {
+			l.countBasket(recent, e.customer, e.basket, 1)
+		}
+	}
 	for customer, b := range l.baskets {
 		if b.time() < start {
-			l.countBasket(recent, customer, b, 1)
+			count(event{customer, b})
 		} else {
 			events = append(events, event{customer, b})
 		}
@@ -173,7 +186,10 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 			continue
 		}
 		for ; events[counted].time() < e.time(); counted++ {
-			l.countBasket(recent, events[counted].customer, events[counted].basket, 1)
+			count(events[counted])
+		}
+		if baskets.hidesTest && !l.receipts { // a receipt is predicted from its own items
+			known = slices.DeleteFunc(slices.Clone(known), func(n line) bool { return n.use == Test })
 		}
 		if r.Pause != nil {
 			r.Pause()

@@ -39,9 +39,9 @@ func TestEvaluationSkipsOnlyTheRestOfAHugeHistory(t *testing.T) {
 		r := NewRecommender(Fit(l), l, allowAll)
 		evaluate := func(has func(customer float64) bool) []Outcome {
 			held := r.heldOut()
-			return r.test(selection{func(customer, time float64, use Use) bool {
+			return r.test(selection{limit: 10 * rows, has: func(customer, time float64, use Use) bool {
 				return has(customer) && held.has(customer, time, use)
-			}, 10 * rows})
+			}})
 		}
 		all := evaluate(func(float64) bool { return true })
 		others := slices.DeleteFunc(slices.Clone(all),

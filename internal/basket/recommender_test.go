@@ -77,6 +77,40 @@ func TestEvaluationEqualsEarlierPrediction(t *testing.T) {
 	}
 }
 
+// A node that imports once a month has served all that month without the month's purchases.
+func TestRecentBasketsAreNotPredictedFromTheirImport(t *testing.T) {
+	s := purchaseSchema(t, 400)
+	sales := shop(1, 100, true)
+	l := logOf(s, sales)
+	m := Fit(l)
+	served := NewRecommender(m, l, allowAll)
+	served.Tune()
+	list, _ := served.Recommend(Query{Customer: 1007, K: TopK})
+	missed := int32(1)
+	for slices.Contains(list, missed) {
+		missed++
+	}
+	l = logOf(s, sales)
+	first := logOf(s, nil)
+	for day := 200; day < 230; day++ {
+		for customer := 1007; customer < 1017; customer++ {
+			row := sale{customer: float64(customer), day: float64(day), item: float64(missed)}.row()
+			l.Add(s, row, Test)
+			first.Add(s, row, Test)
+		}
+	}
+	r := NewRecommender(m, l, allowAll)
+	r.Tune()
+	outcomes := r.TestRecent(1000)
+	isHit := func(o Outcome) bool { return o.Customer == 1007 && o.Served > 0 }
+	if len(outcomes) != 300 || slices.ContainsFunc(outcomes, isHit) {
+		t.Errorf("%d outcomes, want 300 in which the item that was not listed is missed", len(outcomes))
+	}
+	if n := len(NewRecommender(m, first, allowAll).TestRecent(1000)); n > 0 {
+		t.Errorf("a first import has %d outcomes", n)
+	}
+}
+
 func TestHeldOutBasketsAreNotCounted(t *testing.T) {
 	s, sales := purchaseSchema(t, 400), shop(1, 100, true)
 	l := logOf(s, sales)
