@@ -103,6 +103,28 @@ func TestStateOfVersion6EndsWithItsRows(t *testing.T) {
 	}
 }
 
+// The node has no release of the job, as after another job has replaced its model.
+func TestStateOfVersion6WithoutAModelEndsWithItsRows(t *testing.T) {
+	for deleted, want := range map[bool][2]string{
+		false: {"AAAArows 1", "BBBBrows 2"},
+		true:  {"AAAA", "BBBB"},
+	} {
+		u := newUpgraded(t, false)
+		other := *u.model.Schema
+		other.Name = "other"
+		fedtest.Must(u.Tables.SetSchema(other.Name, &other))
+		for range 2 {
+			u.ok(u.MigrateStates(slices.Values([]*model.Model{})))
+		}
+		u.want("", "")
+		if deleted {
+			fedtest.Must(u.table.Delete(u.table.List()[0].ID))
+		}
+		u.migrate()
+		u.want(want[0], want[1])
+	}
+}
+
 func TestMigrationDropsAStateThatEarlierErasuresMissed(t *testing.T) {
 	for flower, want := range map[bool][2]string{
 		true:  {"AAAA", "BBBB"},
