@@ -59,7 +59,7 @@ func (r *Result) valuesByRound(metric string) map[int]float64 {
 		case m.Unmeasured:
 		case metric == "accuracy":
 			values[m.Round] = m.Accuracy
-		case metric == "loss":
+		case metric == "loss" && !m.NoLoss:
 			values[m.Round] = m.Loss
 		}
 	}

@@ -129,7 +129,7 @@ func (t *trial) evaluateNodes(
 }
 
 // totalOf combines evaluations that have examples, without their custom metrics. The accuracy
-// covers only those that count correct predictions.
+// covers only those that count correct predictions. The total has no loss if any of them lacks one.
 func totalOf(reports []trainer.ExactMetrics) (total trainer.ExactMetrics) {
 	counted := 0
 	for _, r := range reports {
@@ -139,11 +139,15 @@ func totalOf(reports []trainer.ExactMetrics) (total trainer.ExactMetrics) {
 		total.Examples += r.Examples
 		total.Correct += r.Correct
 		total.HasCorrect = total.HasCorrect || r.HasCorrect
+		total.NoLoss = total.NoLoss || r.NoLoss
 		// Keep a running mean, because a sum of large losses could overflow.
 		share := float64(r.Examples) / float64(total.Examples)
 		total.Loss += float64((r.Loss - total.Loss) * share)
 	}
 	total.Accuracy = total.Correct / float64(max(counted, 1))
+	if total.NoLoss {
+		total.Loss = 0
+	}
 	return total
 }
 
@@ -163,7 +167,9 @@ func (t *trial) evaluatorRow(node int, e trainer.ExactMetrics, hasAccuracy bool)
 		prefix = "eval."
 		metrics["eval.examples"] = float64(e.Examples)
 	}
-	metrics[prefix+"loss"] = e.Loss
+	if !e.NoLoss {
+		metrics[prefix+"loss"] = e.Loss
+	}
 	if hasAccuracy && !e.Uncounted {
 		metrics[prefix+accuracyMetric] = e.Accuracy
 	}
@@ -206,8 +212,8 @@ func (t *trial) evaluateTrainerData(
 	}
 	t.recordRoundMetrics(t.nodeResults(t.trainers.nodeRows).PersonalMetrics())
 	t.trainers.hasCorrect = total.HasCorrect
-	m := Measured{Accuracy: total.Accuracy, Loss: total.Loss, Unmeasured: total.Examples == 0}
-	return m, nil
+	return Measured{Accuracy: total.Accuracy, Loss: total.Loss, NoLoss: total.NoLoss,
+		Unmeasured: total.Examples == 0}, nil
 }
 
 // runEvaluator calls the trainer's evaluator, if it has one, in an experiment whose data choir
@@ -226,7 +232,10 @@ func (t *trial) runEvaluator(ctx context.Context, round int, params []float32) e
 	case total.Examples == 0:
 		t.warn("the trainer's evaluator returned 0 examples, so its metrics were dropped")
 	default:
-		metrics := map[string]float64{"eval.loss": total.Loss}
+		metrics := map[string]float64{}
+		if !total.NoLoss {
+			metrics["eval.loss"] = total.Loss
+		}
 		if total.HasCorrect {
 			metrics["eval.accuracy"] = total.Accuracy
 		}

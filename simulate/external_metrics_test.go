@@ -102,3 +102,38 @@ choir.serve(lambda context: Client(), start=[numpy.zeros(1, "float32")])`)
 		t.Errorf("%+v, by node %+v", r.Final, r.PerNode)
 	}
 }
+
+func TestFlowerAppWithoutALossHasNone(t *testing.T) {
+	tier.Flower.Require(t)
+	x := Experiment{Partition: partition.Settings{Nodes: 2}, Rounds: 1,
+		Architecture: model.Architecture{Name: model.ExternalName}}
+	x.Trainer.Command, x.Architecture.Model = python.Packaged(t, t.TempDir(), "flwr", `
+import os
+os.environ["FLWR_TELEMETRY_ENABLED"] = "0"
+import choir, numpy
+from flwr.app import ArrayRecord, Message, MetricRecord, RecordDict
+from flwr.clientapp import ClientApp
+app = ClientApp()
+@app.train()
+def train(msg, context):
+    records = {"arrays": msg.content["arrays"], "metrics": MetricRecord({"num-examples": 4})}
+    return Message(content=RecordDict(records), reply_to=msg)
+@app.evaluate()
+def evaluate(msg, context):
+    metrics = MetricRecord({"num-examples": 4, "accuracy": 0.5})
+    return Message(content=RecordDict({"metrics": metrics}), reply_to=msg)
+choir.serve(app, start=ArrayRecord([numpy.array([1., 2])]))`)
+	var last Point
+	r := resultOf(t, x, RunConfig{Workers: 1, Progress: func(p Point) { last = p }})
+	b, err := json.Marshal([]any{r, last})
+	if err != nil || strings.Contains(string(b), `"loss":0`) {
+		t.Fatalf("%s, %v", b, err)
+	}
+	var result Result
+	var point Point
+	err = json.Unmarshal(b, &[]any{&result, &point})
+	if err != nil || result.Final != (Measured{Accuracy: .5, NoLoss: true}) || point.Accuracy != .5 ||
+		!math.IsNaN(point.Loss) {
+		t.Errorf("read %+v and %+v, %v", result.Final, point, err)
+	}
+}

@@ -102,13 +102,17 @@ type measuredJSON struct {
 	Backdoor *float64 `json:"backdoor,omitempty"`
 
 	Unmeasured bool `json:"unmeasured,omitempty"`
+	NoLoss     bool `json:"no_loss,omitempty"`
 }
 
 func (r *Result) measuredJSON(m Measured) measuredJSON {
 	if m.Unmeasured {
 		return measuredJSON{Unmeasured: true}
 	}
-	out := measuredJSON{Loss: &m.Loss, AUC: m.AUC, Backdoor: m.Backdoor}
+	out := measuredJSON{AUC: m.AUC, Backdoor: m.Backdoor, NoLoss: m.NoLoss}
+	if !m.NoLoss {
+		out.Loss = &m.Loss
+	}
 	if !r.LossOnly {
 		out.Accuracy = &m.Accuracy
 	}
@@ -146,7 +150,7 @@ func (r Result) MarshalJSON() ([]byte, error) {
 		all.Best = &bestJSON{r.measurementJSON(best.Measurement), best.Metric, best.Value}
 	}
 	if r.Ended() && !r.LossOnly &&
-		!slices.ContainsFunc(r.Series, func(m Measurement) bool { return m.Unmeasured }) {
+		!slices.ContainsFunc(r.Series, func(m Measurement) bool { return m.Unmeasured || m.NoLoss }) {
 		return json.Marshal(all)
 	}
 	withNulls := struct {
@@ -199,9 +203,9 @@ func (r *Result) accuracyAndLoss(m Measured) (accuracy, loss float64) {
 	case m.Unmeasured:
 		return math.NaN(), math.NaN()
 	case r.LossOnly:
-		return math.NaN(), m.Loss
+		return math.NaN(), m.LossOrNaN()
 	}
-	return m.Accuracy, m.Loss
+	return m.Accuracy, m.LossOrNaN()
 }
 
 // Measured holds a model's metrics on the test set.
@@ -218,6 +222,17 @@ type Measured struct {
 	// Unmeasured is true if a trainer with its own data evaluated no examples. Accuracy and Loss
 	// are then 0 here, and null in the JSON form of a Result.
 	Unmeasured bool `json:"unmeasured,omitempty"`
+	// NoLoss is true if a Flower app evaluated examples, but reported no loss. Loss is then 0 here,
+	// and null in the JSON form of a Result.
+	NoLoss bool `json:"no_loss,omitempty"`
+}
+
+// LossOrNaN returns the loss, or NaN if none was measured.
+func (m Measured) LossOrNaN() float64 {
+	if m.Unmeasured || m.NoLoss {
+		return math.NaN()
+	}
+	return m.Loss
 }
 
 // Measurement holds the results of a round that was evaluated.

@@ -179,7 +179,10 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	} else if r.Final.Unmeasured {
 		t.warn(unmeasuredNote)
 	} else if r.LossOnly {
-		r.Figures, r.Decides = map[string]float64{"loss": r.Final.Loss}, "loss"
+		if !r.Final.NoLoss {
+			r.Figures = map[string]float64{"loss": r.Final.Loss}
+			r.Decides = "loss"
+		}
 		if x.Target.Accuracy > 0 || len(x.Evaluation.RoundsTo) > 0 {
 			t.warn("the evaluator reports no accuracy, so target and evaluation.rounds_to " +
 				"have no effect")

@@ -57,8 +57,9 @@ func (p Point) MarshalJSON() ([]byte, error) {
 		Metrics: p.details().Metrics, Warnings: p.details().Warnings,
 	}
 	if !math.IsNaN(p.Accuracy) {
-		l.Accuracy, l.Loss = &p.Accuracy, &p.Loss
-	} else if !math.IsNaN(p.Loss) {
+		l.Accuracy = &p.Accuracy
+	}
+	if !math.IsNaN(p.Loss) {
 		l.Loss = &p.Loss
 	}
 	return json.Marshal(l)
@@ -81,9 +82,9 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 	}
 	if l.Loss != nil {
 		p.Loss = *l.Loss
-		if l.Accuracy != nil {
-			p.Accuracy = *l.Accuracy
-		}
+	}
+	if l.Accuracy != nil {
+		p.Accuracy = *l.Accuracy
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func (r *Run) measured(m simulate.Measured, name string) (value float64, ok bool
 	case name == "accuracy":
 		return m.Accuracy, r.classifies()
 	case name == "loss":
-		return m.Loss, r.classifies() || r.onlyLoss()
+		return m.Loss, !m.NoLoss && (r.classifies() || r.onlyLoss())
 	case name == "auc" && m.AUC != nil:
 		return *m.AUC, true
 	case name == "backdoor" && m.Backdoor != nil:
@@ -252,7 +252,7 @@ func metricTitle(name string) string {
 
 // OfRound returns the titles and values of the metrics measured after a round.
 func OfRound(m simulate.Measured) (titles []string, values []float64) {
-	titles, values = []string{"accuracy", "loss"}, []float64{m.Accuracy, m.Loss}
+	titles, values = []string{"accuracy", "loss"}, []float64{m.Accuracy, m.LossOrNaN()}
 	if m.AUC != nil {
 		titles, values = append(titles, "AUC"), append(values, *m.AUC)
 	}

@@ -250,6 +250,9 @@ func (r *Run) row(s *Setup, settings, metrics []string) []string {
 		if r.onlyLoss() {
 			accuracy = ""
 		}
+		if f.Final.NoLoss {
+			loss = ""
+		}
 		if f.Final.AUC != nil {
 			auc = number(*f.Final.AUC)
 		}

@@ -347,9 +347,9 @@ func (s *Setup) Accuracy() Spread {
 // Loss returns the final loss in nats, averaged over the last rounds if the experiment sets
 // evaluation.average.
 func (s *Setup) Loss() Spread {
-	return s.spreadOf(func(r *Run) (float64,
-		bool) {
-		return r.meanOfLastRounds(func(m simulate.Measured) float64 { return m.Loss })
+	return s.spreadOf(func(r *Run) (float64, bool) {
+		mean, ok := r.meanOfLastRounds(simulate.Measured.LossOrNaN)
+		return mean, ok && !math.IsNaN(mean)
 	})
 }
 

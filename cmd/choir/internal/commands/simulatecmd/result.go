@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -100,7 +101,7 @@ func roundsTable(r *simulate.Result) *cli.Table {
 		}
 		_, values := report.OfRound(m)
 		for _, v := range values {
-			row = append(row, format.Metric(v))
+			row = append(row, metricOrDash(v))
 		}
 		tab.Add(row...)
 	}
@@ -114,6 +115,14 @@ func roundsTable(r *simulate.Result) *cli.Table {
 		add(fmt.Sprintf("result (%d)", r.ReleasedRound), r.ReleasedRound, r.Final)
 	}
 	return tab
+}
+
+// metricOrDash formats a metric, which is NaN if it was not measured.
+func metricOrDash(v float64) string {
+	if math.IsNaN(v) {
+		return "-"
+	}
+	return format.Metric(v)
 }
 
 // measuredRounds returns the evaluated rounds that have metrics.
@@ -135,7 +144,7 @@ func lossTable(r *simulate.Result) *cli.Table {
 	}
 	tab := cli.NewTable(head...)
 	add := func(title any, round int, loss float64) {
-		row := []any{title, format.Metric(loss)}
+		row := []any{title, metricOrDash(loss)}
 		for _, name := range names {
 			cell := ""
 			if v, ok := metrics[round][name]; ok {
@@ -146,10 +155,10 @@ func lossTable(r *simulate.Result) *cli.Table {
 		tab.Add(row...)
 	}
 	for _, m := range sampleRounds(measuredRounds(r)) {
-		add(m.Round, m.Round, m.Loss)
+		add(m.Round, m.Round, m.LossOrNaN())
 	}
 	if r.ReleasedRound > 0 {
-		add(fmt.Sprintf("result (%d)", r.ReleasedRound), r.ReleasedRound, r.Final.Loss)
+		add(fmt.Sprintf("result (%d)", r.ReleasedRound), r.ReleasedRound, r.Final.LossOrNaN())
 	}
 	return tab
 }

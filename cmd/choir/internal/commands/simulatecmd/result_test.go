@@ -1,6 +1,7 @@
 package simulatecmd
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -46,5 +47,20 @@ func TestAnUnmeasuredRunShowsNoLoss(t *testing.T) {
 	err = printSetups(&out, report.New([]report.Run{{Result: r}}), nil)
 	if err != nil || !regexp.MustCompile(` 1 +none +- `).MatchString(out.String()) {
 		t.Error(out.String(), err)
+	}
+}
+
+func TestAMissingLossIsNotShownAsZero(t *testing.T) {
+	for _, accuracy := range []float64{0, .5} {
+		m := simulate.Measured{Accuracy: accuracy, NoLoss: true}
+		run := report.Run{Result: &simulate.Result{Rounds: 2, LossOnly: accuracy == 0, Final: m,
+			Series: []simulate.Measurement{{Round: 1, Measured: m}, {Round: 2, Measured: m}}}}
+		all := report.New([]report.Run{run})
+		var out strings.Builder
+		err := errors.Join(printRun(&out, run, ""), printSetups(&out, all, nil), all.WritePage(&out))
+		if found := regexp.MustCompile(`.*(\b0\.000\b|NaN).*`).FindString(out.String()); err != nil ||
+			found != "" {
+			t.Error(found, err)
+		}
 	}
 }

@@ -40,7 +40,7 @@ func (f roundFormatter) text(p simulate.Point) string {
 	parts, values := report.OfRound(
 		simulate.Measured{Accuracy: p.Accuracy, Loss: p.Loss, AUC: p.AUC})
 	for i, v := range values {
-		parts[i] += " " + format.Metric(v)
+		parts[i] += " " + metricOrDash(v)
 	}
 	if v, ok := f.metrics(p)[personalAccuracy]; ok {
 		parts = slices.Insert(parts, 0, "personal accuracy "+format.Metric(v))
