@@ -78,8 +78,8 @@ func (r *Recommender) TestRecent(limit int) []Outcome {
 	return r.test(recent)
 }
 
-// TestUnseen is like Test, but skips baskets from the training period, and adds the held-out ones that
-// a test split reserves. Tune and Validate never score those.
+// TestUnseen is like Test, but skips baskets from the training period, and adds the held-out ones
+// that a test split reserves. Tune and Validate never score those.
 func (r *Recommender) TestUnseen(limit int) []Outcome {
 	held := r.Log.holdout()
 	return r.test(selection{limit: limit, has: func(customer, time float64, use Use) bool {
