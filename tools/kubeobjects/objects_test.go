@@ -85,6 +85,9 @@ func validate(object runtime.Object) field.ErrorList {
 	case *batch.Job: // without its selector, which the server adds before it validates
 		return batchvalidation.ValidateJobTemplateSpec(&batch.JobTemplateSpec{ObjectMeta: o.ObjectMeta,
 			Spec: o.Spec}, nil, nil, podutil.GetValidationOptionsFromPodTemplate(&o.Spec.Template, nil))
+	case *networking.Ingress:
+		o.Namespace = namespace
+		return networkingvalidation.ValidateIngressCreate(o)
 	case *networking.NetworkPolicy:
 		o.Namespace = namespace
 		return networkingvalidation.ValidateNetworkPolicy(o,

@@ -2,6 +2,7 @@ package promrules
 
 import (
 	"encoding/json"
+	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -21,7 +22,8 @@ func TestAlerts(t *testing.T) {
 }
 
 func checkAlerts(t *testing.T, file string) {
-	groups, errs := rulefmt.ParseFile(dir+file, false, model.UTF8Validation)
+	groups, errs := rulefmt.ParseFile(dir+file, false, model.UTF8Validation,
+		parser.NewParser(parser.Options{}), slog.Default())
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -64,7 +66,7 @@ func checkDashboard(t *testing.T, file string) {
 		}
 		for _, target := range p.Targets {
 			expr := strings.ReplaceAll(target.Expr, "$__rate_interval", "1m") // Grafana fills it in
-			if _, err := parser.ParseExpr(expr); err != nil {
+			if _, err := parser.NewParser(parser.Options{}).ParseExpr(expr); err != nil {
 				t.Errorf("%s: %s: %v", p.Title, target.Expr, err)
 			}
 		}
