@@ -100,3 +100,22 @@ func TestIDsWithDecimalCommas(t *testing.T) {
 		f.passes(files[0]+strings.ReplaceAll(files[0], "5", "6")[len("id;who;amount\n"):], false)
 	}
 }
+
+func TestIDsWhosePointMaySeparateThousands(t *testing.T) {
+	for _, column := range []string{`"kind":"key","group":true`, `"kind":"id",` + hashedOwner,
+		`"kind":"id","min":1,"max":2,"categories":["1","2"]`} {
+		for ids, refused := range map[string]bool{"1 1.000": true, "1.000": true,
+			"1.000 1.001 2.000": true, "1.000 2.000 C7": false, "1 1000.000 1.001": false} {
+			f := &till{forgetful: newForgetful(t)}
+			_, err := f.SetSchema("t", nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"amount",
+				"foldIds":true,"grow":true,"columns":[{"name":"who",`+column+`},
+				{"name":"items","kind":"numeric","max":9},{"name":"amount","kind":"numeric","max":9}]}`))
+			f.ok(err)
+			file := "who,items,amount\n" + strings.ReplaceAll(ids, " ", ",1,1\n") + ",1,1\n"
+			if refused {
+				f.refuses(file, "the point may separate thousands")
+			}
+			f.passes(file, refused)
+		}
+	}
+}
