@@ -35,6 +35,7 @@ var limitConstants = []string{
 	"internal/data/productfile.MaxText",
 	"internal/data/productfile.MaxAttributes",
 	"internal/data/productfile.MaxValues",
+	"node/store/internal/engine.maxValue",
 	"internal/data/unavailable.MaxChange",
 	"node/store/internal/ingest.maxBatchRows",
 	"node/store/internal/ingest.maxBatchValues",
