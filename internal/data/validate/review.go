@@ -119,6 +119,8 @@ type Review struct {
 	Warned []Warning // output: warnings that did not reject the file
 	Totals int       // output: how many rows were skipped because they hold totals
 	Clocks Clocks    // output: the kinds of times that the rows have
+	// OnlyDates is an output. It is true if no time was written with a time of day.
+	OnlyDates bool
 	// The `Held` field is an output. It collects warnings about sudden changes of scale that have
 	// not been reported yet. It is used only if the table has a key column; see CheckChanges.
 	Held []Warning

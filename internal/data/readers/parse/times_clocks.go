@@ -12,7 +12,8 @@ import (
 
 // clocks records whether a file's times are local times in an unknown zone, or true instants.
 type clocks struct {
-	found validate.Clocks
+	found              validate.Clocks
+	hasDates, hasTimes bool // without and with a time of day
 	// shapes has a bit for each length of a time and kind of last character. One time of each shape
 	// is parsed, because a second parse of every time would slow imports down.
 	shapes [2]uint64
@@ -33,6 +34,11 @@ func (f *fieldParser) observeClock(text string) {
 	}
 	if shape := uint64(1) << (len(text) % 64); *seen&shape == 0 {
 		*seen |= shape
+		if isOnlyDate(text) {
+			c.hasDates = true
+			return
+		}
+		c.hasTimes = true
 		c.found |= f.clockOf(text)
 	}
 }
@@ -41,14 +47,9 @@ func (f *fieldParser) clockOf(text string) validate.Clocks {
 	zone := cmp.Or(f.config.Zone, f.times.zones.Hours)
 	switch {
 	case isDateInDigits(text):
-		if len(text) <= len("20060102") {
-			return 0
-		}
 		zone = f.times.zones.Hours // it is stored as written, and read in the table's zone
 	case !schemas.Zoneless(text):
 		return validate.ZonedClock
-	case isOnlyDate(text):
-		return 0
 	}
 	switch {
 	case !isUnknownZone(zone):
@@ -62,8 +63,11 @@ func (f *fieldParser) clockOf(text string) validate.Clocks {
 }
 
 func isOnlyDate(text string) bool {
+	if isDateInDigits(text) {
+		return len(text) <= len("20060102")
+	}
 	t, _ := schemas.ReadTime(text, time.UTC)
-	return IsMidnight(t) && !strings.Contains(text, ":")
+	return schemas.Zoneless(text) && IsMidnight(t) && !strings.Contains(text, ":")
 }
 
 func isUnknownZone(zone string) bool { return zone == "" || timezone.IsUTC(zone) }

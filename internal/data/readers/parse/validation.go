@@ -39,6 +39,7 @@ func (f *rowReader) validateFile() (err error) {
 	all = append(all, f.fields.times.abbreviations.warnings...)
 	all = append(all, f.checkDepth()...)
 	r.Clocks = f.fields.times.clocks.found
+	r.OnlyDates = f.fields.times.clocks.hasDates && !f.fields.times.clocks.hasTimes
 	if config.Batch { // a later file is compared with the times of posted rows
 		r.NoteClocks(f.schema)
 	}

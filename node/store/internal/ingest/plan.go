@@ -53,6 +53,8 @@ type planner struct {
 	// repeat is true if the rows are sent again as they were. They then only supply what the table
 	// lacks, so that they undo no later change.
 	repeat bool
+	// onlyDates is true if the file's times lack a time of day. checkLostTimes sets it.
+	onlyDates bool
 	// holder is the ImportRecord.Order that repeated rows gain. It is 0 for a batch.
 	holder uint64
 
@@ -167,6 +169,9 @@ func (p *planner) close() {
 // as a refusal, the transaction must be aborted.
 func (p *planner) run(ctx context.Context) error {
 	if err := cmp.Or(p.checkSameSource(), p.checkSourceNamed()); err != nil {
+		return err
+	}
+	if err := p.checkLostTimes(ctx); err != nil {
 		return err
 	}
 	if err := p.checkDeclaredRows(ctx); err != nil {

@@ -22,9 +22,10 @@ const maxZoneShift = 14*60*60 + records.Slack
 // because they would be stored twice.
 //
 // If one side has local times of an unknown zone and the other has true times, nothing can tell
-// such a copy from a repeated action or sale, so one is enough. Otherwise only a wrong zone can
-// shift the times, which needs more evidence: the copies must outnumber the file's pairs, and be a
-// third of its new events or of the posted ones near its period.
+// such a copy from a repeated action or sale, so one is enough. The same holds if the file has
+// only dates. Otherwise only a wrong zone can shift the times, which needs more evidence: the copies
+// must outnumber the file's pairs, and be a third of its new events or of the posted ones near its
+// period.
 func (p *planner) checkShiftedRows(ctx context.Context) error {
 	s := p.tx.Schema()
 	if s.Keyed() || !p.layout.HasTime() || p.src.CSV.AsIs || p.fresh == 0 {
@@ -43,12 +44,8 @@ func (p *planner) checkShiftedRows(ctx context.Context) error {
 		if !dated {
 			return nil
 		}
-		numbered := p.layout.KindOf(row) == records.Order
-		twin, found := posted.take(untimed(row), func(other float64) bool {
-			// On the same day, an order finds its posted lines by its number.
-			return math.Abs(other-at) <= maxZoneShift &&
-				(!numbered || p.layout.Day(other) != p.layout.Day(at))
-		})
+		twin, found := posted.take(untimed(row),
+			func(other float64) bool { return p.mayBeCopy(p.layout.KindOf(row), at, other) })
 		if found {
 			copies++
 			fileIsLocal = fileIsLocal || mayShift(own, twin.clocks)
@@ -69,6 +66,9 @@ func (p *planner) checkShiftedRows(ctx context.Context) error {
 		Hint: "set --zone to the time zone of this file; unless that is UTC, first delete the imports " +
 			"of earlier files that it overlaps, and import those with --zone too"}
 	switch {
+	case p.onlyDates && copies > 0:
+		w.Message += ", because the file's times have no time of day"
+		w.Hint = "export them with their time of day, or give the table a key"
 	case fileIsLocal:
 		w.Message += ", because the file's times have no time zone"
 	case postsAreLocal:
@@ -80,6 +80,18 @@ func (p *planner) checkShiftedRows(ctx context.Context) error {
 	}
 	_, err = new(validate.Review).Decide(p.src.Name, []validate.Warning{w}, false)
 	return err
+}
+
+// mayBeCopy reports whether a file's row at one time may repeat a posted row at another.
+func (p *planner) mayBeCopy(kind records.Kind, at, posted float64) bool {
+	sameDay := p.layout.Day(posted) == p.layout.Day(at)
+	switch {
+	case kind == records.Order && sameDay: // an order finds its posted lines by its number
+		return false
+	case p.onlyDates:
+		return sameDay && posted-at > records.Slack
+	}
+	return math.Abs(posted-at) <= maxZoneShift
 }
 
 // mayShift reports whether local times among the first clocks meet true times among the second.
@@ -161,6 +173,9 @@ func (p *planner) postedNearPeriod(
 ) (postedRows, error) {
 	first := p.in.period.first - maxZoneShift
 	last := p.in.period.last + maxZoneShift
+	if p.onlyDates {
+		last = p.in.period.last + records.LongestDay
+	}
 	base := p.tx.Base()
 	imports := engine.ImportsByID(base.Imports)
 	blocks := slices.DeleteFunc(slices.Clone(base.Blocks), func(b *engine.Block) bool {
