@@ -35,11 +35,12 @@ func askForecast(t *testing.T, s *Server, query string) (f scoring.Forecast) {
 	return f
 }
 
-// askTea returns the kind of answer, and the value and interval for tea on the next day.
+// askTea returns the kind of answer, and the value and interval for tea on the next day. It
+// accepts a forecast without earlier sales.
 func askTea(t *testing.T, s *Server, answer string) (kind string, numbers []float32) {
 	t.Helper()
-	w := ask(s.handler(), "POST", inferPath, `{"parameters":{"answer":"`+answer+`"},"inputs":[
-		{"name":"item","datatype":"BYTES","shape":[1],"data":["tea"]}]}`, s.token.show)
+	w := ask(s.handler(), "POST", inferPath, `{"parameters":{"answer":"`+answer+`","as_is":true},
+		"inputs":[{"name":"item","datatype":"BYTES","shape":[1],"data":["tea"]}]}`, s.token.show)
 	var reply struct {
 		Parameters map[string]string
 		Outputs    []struct{ Data []float32 }
