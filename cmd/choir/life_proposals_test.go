@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/node"
 	"choir.example/privacy/audit"
 )
 
@@ -134,8 +133,7 @@ func (l *life) checkProposals(s *lifeShop) {
 	status, err := s.node.Status()
 	l.must(err)
 	allowed := l.frequentValues(s)
-	hides := func(x node.Sent) bool { return x.Policy != "plain" || x.Mechanism != "none" }
-	if !s.pinned.IsZero() || slices.ContainsFunc(status.Sent, hides) {
+	if !s.pinned.IsZero() || l.mustBeSilent(status.Sent) {
 		allowed = nil
 	}
 	for _, v := range allowed {

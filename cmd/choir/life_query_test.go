@@ -9,7 +9,7 @@ import (
 )
 
 // askQuestion runs a query that counts the fleet's rows. The count must equal the total of the
-// shops that respond, and no shop may respond if it has protected its rows with masks or noise.
+// shops that respond, and no shop may respond if masks or noise have silenced it.
 func (l *life) askQuestion() bool {
 	if l.required { // the command would wait for the officer's approval
 		return false
@@ -30,8 +30,7 @@ func (l *life) askQuestion() bool {
 		rows, nodes = rows+int64(len(s.train)+len(s.validation)), nodes+1
 		status, err := s.node.Status()
 		l.must(err)
-		hides := func(x node.Sent) bool { return x.Policy != "plain" || x.Mechanism != "none" }
-		if slices.ContainsFunc(status.Sent, hides) {
+		if l.mustBeSilent(status.Sent) {
 			l.failf(ruleMasked, "%s answered a query after it sent %+v", s.name, status.Sent)
 		}
 	}
@@ -40,4 +39,21 @@ func (l *life) askQuestion() bool {
 		l.failf(rulePrinted, "the answer is %s, want %d rows of %d nodes", out, rows, nodes)
 	}
 	return true
+}
+
+// mustBeSilent reports whether a node's updates forbid its reports, proposals and query results.
+// Noise silences it permanently. Masks do so while their job lasts, and then until a plain update.
+func (l *life) mustBeSilent(sent []node.Sent) bool {
+	masked := false
+	for _, x := range sent {
+		switch {
+		case x.Mechanism != "none":
+			return true
+		case x.Policy != "plain" && l.states[x.Job].State == "resting":
+			return true
+		case x.Kind != "query":
+			masked = x.Policy != "plain"
+		}
+	}
+	return masked
 }
