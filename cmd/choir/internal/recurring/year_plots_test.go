@@ -120,16 +120,32 @@ func (s *story) basis(which string, nodes int) int {
 	return rows
 }
 
-// Two of nine shops close, which breaks two of the three fixed sets. The other shops lower their
-// fares.
-func keepsSets(t *testing.T) {
+// breakTwoSets closes two of nine shops, which breaks two of the three fixed sets. The other shops
+// lower their fares.
+func (s *story) breakTwoSets() {
+	sets := s.firstSets()
+	if len(sets) != 3 {
+		s.t.Fatalf("the sets are %v, want three", sets)
+	}
+	s.closeShops(sets[0][0], sets[1][0])
+	s.sell("car", 12)
+}
+
+// A masked network needs no complete sets.
+func outlivesSets(t *testing.T) {
 	tell(t, 9, yearSchema("car, van"), "privacy: {updates: masked}", func(s *story) {
-		sets := s.firstSets()
-		if len(sets) != 3 {
-			s.t.Fatalf("the sets are %v, want three", sets)
+		s.breakTwoSets()
+		if n := s.pass(); n.Release == 0 {
+			s.t.Fatalf("the job releases nothing: %s", n.Reason)
 		}
-		s.closeShops(sets[0][0], sets[1][0])
-		s.sell("car", 12)
+	})
+}
+
+// Masked trees need complete sets, and are never regrouped automatically.
+func keepsSets(t *testing.T) {
+	const keys = "architecture: {name: trees}\nrounds: 8\nprivacy: {updates: masked}"
+	tell(t, 9, yearSchema("car, van"), keys, func(s *story) {
+		s.breakTwoSets()
 		for day := range noticedAfter + 1 {
 			if n := s.pass(); n.Release > 0 || !strings.Contains(n.Reason, "choir job regroup --all") {
 				s.t.Fatalf("day %d: release %d, want none and the command; the job says %q", day,
@@ -142,7 +158,7 @@ func keepsSets(t *testing.T) {
 		if n := s.pass(); n.Release == 0 {
 			s.t.Fatalf("the regrouped job releases nothing: %s", n.Reason)
 		}
-		s.basis("(?:all|the newest)", 7)
+		s.says(s.choir(seal.RoleOperator, "model", "show", "j"), "validation rows of 7 nodes")
 	})
 }
 
