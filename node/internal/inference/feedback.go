@@ -139,6 +139,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	}
 	for i, o := range outcomes {
 		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless || zoneless
+		if !p.resent {
+			outcomes[i].Predicted = p.at.Unix()
+		}
 		// If the prediction's time is not known either, the store uses the time of arrival.
 		for _, row := range o.Rows {
 			if !p.resent && schemas.FillTime(own, row, p.at.Unix()) {

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
 )
 
 func delayingServer(t *testing.T) *Server {
@@ -56,5 +57,34 @@ func TestEarlyFeedbackIsNotCounted(t *testing.T) {
 			t.Errorf("%+v: %s, %+v", c, w.Body, s.Servings())
 		}
 		storetest.WantRows(t, s.deps.Store, c.counted)
+	}
+}
+
+func TestFeedbackWithoutIDsIsDatedUnlessTimesAreCounters(t *testing.T) {
+	for stored, dated := range map[string]bool{"2026-01-02T10:00:00Z": true, "17": false} {
+		s, own := answeringServer(t), nodetest.Schema(t)
+		own.Columns = append(own.Columns, schemas.Column{Name: "at", Kind: schemas.Time})
+		table := s.deps.Store
+		if err := table.SetSchema(own); err != nil {
+			t.Fatal(err)
+		}
+		load := func(at string) (added int) {
+			t.Helper()
+			got, err := table.Import(t.Context(), strings.NewReader(
+				"age,income,colour,member,y,at\n30,30,,,true,"+at+"\n"), store.Source{Name: at})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return got.Added
+		}
+		load(stored)
+		id := predictionOf(t, s, `{"inputs":[{"name":"age","datatype":"FP64","shape":[1],"data":[30]},
+			{"name":"income","datatype":"FP64","shape":[1],"data":[30]}]}`)
+		if _, err := s.addFeedback(Feedback{PredictionID: id, Outcome: true}); err != nil {
+			t.Fatal(err)
+		}
+		if added := load(time.Now().UTC().Format(time.RFC3339)); (added == 0) != dated {
+			t.Errorf("after the time %s, the export adds %d rows", stored, added)
+		}
 	}
 }

@@ -34,6 +34,8 @@ type Outcome struct {
 	// been erased: the timestamp may be a local time, so the row may predate the erasure even if it
 	// looks newer.
 	Zoneless bool
+	// Predicted is the Unix time of the prediction, or 0 if it is not known.
+	Predicted int64
 	// Aliases lists the further ids under which an erasure finds the row's owner.
 	Aliases records.Aliases
 }
@@ -171,6 +173,7 @@ func admitOutcomes(
 	if err := dateByOrders(tx, rows); err != nil {
 		return nil, err
 	}
+	dateByPredictions(tx, outcomes)
 	for _, row := range rows {
 		schemas.FillTime(tx.Schema(), row, arrived.Unix())
 	}

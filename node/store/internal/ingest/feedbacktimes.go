@@ -6,9 +6,40 @@ import (
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/table"
 )
+
+// dateByPredictions gives a row with neither an id nor a time the time of its prediction, because
+// an export can find such a row only by its time. It does nothing if the times are counters.
+func dateByPredictions(tx *table.Tx, outcomes []Outcome) {
+	layout := records.NewLayout(tx.Schema())
+	if !layout.HasTime() {
+		return
+	}
+	isTime := func(c schemas.Column) bool { return c.Kind == schemas.Time }
+	columns := tx.Schema().Columns
+	timeAt, _ := tx.Schema().Place(columns[slices.IndexFunc(columns, isTime)].Name)
+	for _, o := range outcomes {
+		for _, row := range o.Rows {
+			_, dated := layout.Time(row)
+			if o.Predicted > 0 && !dated && !layout.KindOf(row).HasID() && !countsTime(tx) {
+				row[timeAt] = float64(o.Predicted)
+			}
+		}
+	}
+}
+
+// countsTime reports whether the first stored time is a counter, such as the number of a week.
+func countsTime(tx *table.Tx) bool {
+	for _, b := range tx.Base().Blocks {
+		if times := b.Times(); times.Known && times.First <= times.Last {
+			return !series.IsDate(times.Last)
+		}
+	}
+	return false
+}
 
 // numberedLines is what a table without a key holds under one order number.
 type numberedLines struct {
