@@ -211,7 +211,7 @@ func TestErasureReachesALogWithoutAKey(t *testing.T) {
 			"/v2/models/y/scores", bytes.NewReader(scoring.EncodeRequest(q, []schemas.Row{row}))))
 		s.wantLogged(34)
 		shown := fedtest.Must(s.eraser.Show(ctx, "c1@example.org")).Predictions[0]
-		if !shown.Logged || len(shown.Rows) != 7 {
+		if !shown.Logged || len(shown.Rows) != 7 || shown.Rows[0].Values["customer"] == nil {
 			t.Errorf("shown as %+v", shown)
 		}
 		fedtest.Must(s.EraseOwner(ctx, "c1@example.org"))

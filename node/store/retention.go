@@ -63,6 +63,25 @@ func (t *Tables) FinishErasures(ctx context.Context) error {
 	return errors.Join(t.finishOrders(ctx), t.sweepLinked(ctx))
 }
 
+// Late describes the unfinished erasures of sessions and records that were linked to an erased
+// customer later.
+type Late = retention.Late
+
+// Linked returns a channel that receives a value when FindLate may have a new result.
+func (t *Tables) Linked() <-chan struct{} { return t.policy.Linked() }
+
+// FindLate returns the unfinished late erasures, or nil if there are none.
+func (t *Tables) FindLate() *Late { return t.node().FindLate() }
+
+// EraseLate destroys the remaining rows of late erasures. If l.Destroyed is true, the caller must
+// have destroyed all data that was derived from rows, and store none until EraseLate returns. If
+// EraseLate destroys further rows, FindLate reports that afterwards.
+func (t *Tables) EraseLate(ctx context.Context, l *Late) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.node().EraseLate(ctx, l)
+}
+
 func (t *Tables) sweepLinked(ctx context.Context) error {
 	unswept := t.policy.Tombstones().Unswept()
 	if len(unswept) == 0 {

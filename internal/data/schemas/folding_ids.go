@@ -20,6 +20,12 @@ func SingleSpaced(text string) string {
 // and words with single spaces.
 func FoldedID(id string) string { return WithoutFraction(SingleSpaced(strings.TrimSpace(id))) }
 
+// AmbiguousID reports whether an id such as 1.000 may mean either 1 or 1000.
+func AmbiguousID(id string) bool {
+	whole, padded := strings.CutSuffix(strings.TrimSpace(id), ".000")
+	return padded && IsInteger(whole) && len(whole) <= 3 && whole[0] > '0'
+}
+
 // FoldsIDs reports whether column c hashes the FoldedID of a cell.
 func FoldsIDs(s *Schema, c *Column) bool { return s.FoldIDs && HashesIDs(c) }
 

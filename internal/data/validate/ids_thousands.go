@@ -37,7 +37,7 @@ func (t *thousands) observe(line int, c *schemas.Column, text string) {
 		t.padded = strings.Clone(text)
 	}
 	t.several = t.several || text != t.padded
-	if t.id == "" && len(whole) <= 3 && whole[0] != '0' && !slices.Contains(c.Categories, text) {
+	if t.id == "" && schemas.AmbiguousID(text) && !slices.Contains(c.Categories, text) {
 		t.id = strings.Clone(text)
 		t.line = line
 	}

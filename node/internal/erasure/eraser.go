@@ -24,7 +24,7 @@ type Eraser struct {
 	Now    func() time.Time // the node's clock
 	Busy   func() bool      // reports whether the node is working on a round
 	// DropState destroys the data on disk that the node has computed from its rows. The node stores
-	// no more such data until the returned function is called.
+	// no more such data until the returned function is called. DropState may be nil.
 	DropState func() (resume func(), err error)
 	// DropPersonal destroys the node's personal models and task.state. The node stores no new ones
 	// until the returned function is called. DropPersonal may be nil.
@@ -56,10 +56,14 @@ func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
 }
 
 func (r *Eraser) find(ctx context.Context, id string, values bool) (*store.Owned, error) {
+	r.flushLog()
+	return r.Tables.FindOwner(ctx, id, values)
+}
+
+func (r *Eraser) flushLog() {
 	if r.FlushLog != nil {
 		r.FlushLog()
 	}
-	return r.Tables.FindOwner(ctx, id, values)
 }
 
 // Erase destroys the data that the node holds about a row owner, and returns a summary of that
@@ -75,19 +79,10 @@ func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	found.TrainerData = r.TrainerData
 	// Destroy the personal models even if no rows were found. Otherwise, a change in the node's
 	// predictions would reveal whether it had any of the customer's rows.
-	resume, err := r.dropPersonal()
+	resume, err := r.dropDerived(found.Count() > 0 || found.Err() != nil)
 	defer resume()
 	if err != nil {
 		return nil, fmt.Errorf("no row was erased: %w", err)
-	}
-	// Destroy the data derived from the rows first, and the rows second. After a crash, the node
-	// resumes only the erasure of rows, so the opposite order could leave derived data behind.
-	if found.Count() > 0 || found.Err() != nil {
-		resume, err := r.DropState()
-		defer resume()
-		if err != nil {
-			return nil, fmt.Errorf("no row was erased: %w", err)
-		}
 	}
 	err = r.change(found, func() error { return r.Tables.Erase(context.WithoutCancel(ctx), found) })
 	if err != nil {
@@ -102,6 +97,56 @@ func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	}
 	r.Log.Info("erased a customer's rows", "rows", found.Count())
 	return found, nil
+}
+
+// eraseLate finishes the erasure of the sessions and records that an import or a post has linked to
+// an erased customer. If rows were destroyed, it has the effects of Erase. The caller holds r.mu.
+func (r *Eraser) eraseLate(ctx context.Context) error {
+	late := r.Tables.FindLate()
+	if late == nil {
+		return nil
+	}
+	r.flushLog()
+	if late.Destroyed {
+		resume, err := r.dropDerived(true)
+		defer resume()
+		if err != nil {
+			return errors.Join(err, r.change(late.Owned, func() error { return nil }))
+		}
+	}
+	return r.change(late.Owned, func() error { return r.Tables.EraseLate(ctx, late) })
+}
+
+// followLinks calls eraseLate whenever the tables have work for it, until ctx is cancelled.
+func (r *Eraser) followLinks(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.Tables.Linked():
+		}
+		r.mu.Lock()
+		err := r.eraseLate(ctx)
+		r.mu.Unlock()
+		if err != nil && ctx.Err() == nil {
+			r.Log.Error("an erasure failed; the node retries every hour", "error", err)
+		}
+	}
+}
+
+// dropDerived destroys the personal models and, if `state` is true, all else that the node has
+// computed from its rows. Call it before destroying rows: after a crash, the node resumes only the
+// erasure of rows, so the opposite order could leave derived data behind.
+func (r *Eraser) dropDerived(state bool) (resume func(), err error) {
+	resumePersonal, err := r.dropPersonal()
+	if err != nil || !state || r.DropState == nil {
+		return resumePersonal, err
+	}
+	resumeState, err := r.DropState()
+	return func() {
+		resumeState()
+		resumePersonal()
+	}, err
 }
 
 // Suspend hides the rows of the customers in `ids` while their erasure orders are pending. Unless
@@ -162,9 +207,12 @@ func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry
 	now := time.Now()
 	how.Ran, r.swept = now.Sub(cmp.Or(r.swept, now)), now
 	before, _ := r.Tables.Expiries()
+	if how.Destroy {
+		err = r.eraseLate(ctx)
+	}
 	err = r.change(nil, func() error {
 		if how.Destroy {
-			err = r.Tables.FinishErasures(ctx)
+			err = errors.Join(err, r.Tables.FinishErasures(ctx))
 		}
 		var failed error
 		all, failed = r.Tables.Expire(ctx, how)
@@ -220,8 +268,8 @@ func (r *Eraser) Delay() (done func()) {
 }
 
 // Start removes expired rows before it returns, so that nothing uses them. It then keeps removing
-// them in the background, every hour and whenever the clock jumps. To end the background work,
-// cancel ctx or call the returned function.
+// them in the background, every hour and whenever the clock jumps. It also finishes late
+// erasures as they arise. To end the background work, cancel ctx or call the returned function.
 func (r *Eraser) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	// Record when expired rows were last removed, on both the monotonic clock and the node's clock.
@@ -235,6 +283,7 @@ func (r *Eraser) Start(ctx context.Context) (stop func()) {
 	}
 	sweep()
 	var wg sync.WaitGroup
+	wg.Go(func() { r.followLinks(ctx) })
 	wg.Go(func() {
 		for pause.For(ctx, clockCheckInterval) == nil {
 			ran := time.Since(swept)

@@ -102,3 +102,21 @@ func TestIndexFollowsTheExpiryOfGuestsAndTheirReturn(t *testing.T) {
 	s.post("rows", "session,item\n7,a\n")
 	s.wantForgotten("7", false)
 }
+
+func TestALateErasureReachesThePredictionsOfItsSession(t *testing.T) {
+	s := shopWithGuests(t)
+	eraseCustomer(t, s.Server, "7", func() {})
+	ids := map[string][16]byte{}
+	for _, session := range []string{"u", "v"} {
+		s.offer("session="+session, `"k":2`)
+		ids[session] = s.recent.ring[s.recent.next-1].id
+	}
+	s.post("rows", "at,session,customer,item\n2,u,7,b\n")
+	late := s.deps.Tables.FindLate()
+	s.must(s.Forget(late.Owned, func() error { return s.deps.Tables.EraseLate(t.Context(), late) }))
+	for session, id := range ids {
+		if kept := s.recent.find(id, s.deps.Now()) != nil; kept != (session == "v") {
+			t.Errorf("the prediction for session %s is kept: %v", session, kept)
+		}
+	}
+}

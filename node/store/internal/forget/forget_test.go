@@ -191,3 +191,21 @@ func TestValuesOfRecordsNeverChange(t *testing.T) {
 		t.Errorf("values %#v, want %v", got, want)
 	}
 }
+
+func TestAnAmbiguousIDMatchesOnlyAsItIsSpelt(t *testing.T) {
+	for _, id := range []string{"1.000", "session:1.000"} {
+		if who := named(t, id); len(who) != 1 || who[0] != schemas.HashOwner(id) {
+			t.Errorf("%s has the values %v", id, who)
+		}
+	}
+	if !named(t, "1000.000").Has(schemas.HashOwner("1000")) {
+		t.Error("1000.000 can only mean 1000")
+	}
+	for _, folds := range []bool{false, true} {
+		s := schemaWith(schemas.Column{Hashed: true})
+		s.FoldIDs = folds
+		if Confuses(s, "1.000") != folds || Confuses(s, "1.0") {
+			t.Errorf("FoldIDs %v: the table is misjudged", folds)
+		}
+	}
+}

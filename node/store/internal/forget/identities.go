@@ -45,16 +45,18 @@ func (ids Identities) ofRecord(row schemas.Row, from Provenance) iter.Seq[float6
 
 // Has reports whether a row belongs to the given person.
 func (ids Identities) Has(row schemas.Row, from Provenance, who Person) bool {
-	if len(who) == 0 {
-		return false
-	}
+	return len(who) > 0 && ids.Any(row, from, who.Has)
+}
+
+// Any reports whether one of the values under which an erasure finds a row passes a test.
+func (ids Identities) Any(row schemas.Row, from Provenance, has func(value float64) bool) bool {
 	for value := range ids.visitors.of(row, from.Aliases) {
-		if who.Has(value) {
+		if has(value) {
 			return true
 		}
 	}
 	for value := range ids.ofRecord(row, from) {
-		if who.Has(value) {
+		if has(value) {
 			return true
 		}
 	}

@@ -47,10 +47,14 @@ func (p Person) Has(value float64) bool {
 var wholeNumber = regexp.MustCompile(`^(-?\d+)(\.0+)?$`)
 
 // Named returns the Person with the given id. An id that starts with schemas.SessionPrefix names a
-// session, as well as any customer whose id is spelt that way. The error never contains the id.
+// session, as well as any customer whose id is spelt that way. An ambiguous id matches only as it is
+// spelt. The error never contains the id.
 func Named(id string) (Person, error) {
 	if id = strings.TrimSpace(id); id == "" {
 		return nil, errors.New("the customer id is empty")
+	}
+	if IsAmbiguous(id) {
+		return Person{schemas.HashOwner(id)}, nil
 	}
 	who := Person{schemas.HashOwner(id), schemas.HashOwner(schemas.FoldedID(id))}
 	if m := wholeNumber.FindStringSubmatch(schemas.FoldedID(id)); m != nil {
@@ -69,6 +73,24 @@ func Named(id string) (Person, error) {
 	}
 	slices.Sort(who)
 	return slices.Compact(who), nil
+}
+
+// IsAmbiguous reports whether the id of a customer or session is like 1.000, which may mean 1000.
+func IsAmbiguous(id string) bool {
+	return schemas.AmbiguousID(strings.TrimPrefix(strings.TrimSpace(id), schemas.SessionPrefix))
+}
+
+// Confuses reports whether a table with the schema s may have stored an ambiguous id under another
+// one, such as 1.000 under 1.
+func Confuses(s *schemas.Schema, id string) bool {
+	if !IsAmbiguous(id) {
+		return false
+	}
+	if strings.HasPrefix(strings.TrimSpace(id), schemas.SessionPrefix) {
+		return schemas.SessionColumn(s) != nil
+	}
+	return slices.ContainsFunc(OwnersOf(s),
+		func(c placed) bool { return !c.Hashed || schemas.FoldsIDs(s, c.Column) })
 }
 
 // The parts of an e-mail address that people capitalise.

@@ -238,7 +238,9 @@ func (ts Tombstones) Orders() Tombstones {
 
 // Unswept returns the tombstones whose rows may still be stored; see Tombstone.Unswept.
 func (ts Tombstones) Unswept() Tombstones {
-	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.Unswept })
+	return ts.where(func(s secret, m mark, t Tombstone) bool {
+		return t.Unswept && !isLateErasure(s, m, t)
+	})
 }
 
 // Finish returns a copy of ts in which the given erasures are marked as complete. `orders` must

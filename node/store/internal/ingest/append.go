@@ -468,7 +468,9 @@ func (b *batchWriter) destroyBlocked(ctx context.Context, im *Importer) error {
 	if err != nil || len(erased) == 0 {
 		return err
 	}
-	tx.SetErasure(true)
+	if err := tx.EraseLate(); err != nil {
+		return err
+	}
 	err = tx.DestroyAt(ctx, slices.Collect(placesOf(erased)),
 		func(place uint64, i int) bool { return erased[place].has(i) })
 	if err != nil {

@@ -366,7 +366,12 @@ func (p *planner) finish(ctx context.Context) error {
 	if len(places) == 0 {
 		return nil
 	}
-	p.tx.SetErasure(len(p.erased) > 0)
+	p.tx.SetErasure(false)
+	if len(p.erased) > 0 {
+		if err := p.tx.EraseLate(); err != nil {
+			return err
+		}
+	}
 	return p.tx.DestroyAt(ctx, places,
 		func(place uint64, i int) bool { return p.removed[place].has(i) || p.erased[place].has(i) })
 }

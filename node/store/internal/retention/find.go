@@ -26,6 +26,9 @@ type Owned struct {
 	// Colliding lists the tables with an owner column that is hashed to so few values that
 	// different owners share a value. Such a column is not searched.
 	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
+	// Ambiguous lists the tables that may hold the owner under another id, as they store 1.000 as 1.
+	// The rows of that id are not included, because they may be another customer's.
+	Ambiguous []string `json:"tables_with_ambiguous_id,omitempty"`
 	// TrainerData is true if the node's external trainer may read its own data, which choir cannot
 	// search. The node sets this field.
 	TrainerData bool `json:"trainer_data,omitempty"`
@@ -46,8 +49,9 @@ type Owned struct {
 	Jobs []string `json:"jobs,omitempty"`
 
 	who       forget.Person
-	covered   forget.Person // who, and that customer's other spellings, sessions and records
-	latest    int64         // latest timestamp of the owner's rows
+	covered   forget.Person     // who, and that customer's other spellings, sessions and records
+	latest    int64             // latest timestamp of the owner's rows
+	late      forget.Tombstones // replaces covered in the result of FindLate
 	suspended bool
 	schemas   map[string]*schemas.Schema // of the tables that were searched, by name
 }
@@ -191,7 +195,13 @@ func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, er
 	linked, _ := n.linksOf(ctx, who, nil) // searchAll reports the tables that cannot be read
 	o := &Owned{who: who, covered: linked.all(), Tombstone: n.tombstoneOf(who)}
 	o.suspended = n.Policy.IsSuspended(who)
-	return o, n.searchAll(ctx, o, values)
+	err = n.searchAll(ctx, o, values)
+	for _, t := range o.Tables {
+		if s := o.schemas[t.Name]; s != nil && forget.Confuses(s, id) {
+			o.Ambiguous = append(o.Ambiguous, t.Name)
+		}
+	}
+	return o, err
 }
 
 func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {

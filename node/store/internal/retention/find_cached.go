@@ -26,15 +26,20 @@ type CachedRow struct {
 // several owners' rows if it is grouped by a column other than the owner column. The history of
 // a session mixes only the rows of that session.
 func (o *Owned) InPredictions(model string, schema *schemas.Schema) func(CachedRow) bool {
-	owns := o.ownsRequest(schema)
+	covers := o.covered.Has
+	erases := slices.ContainsFunc(o.Tables,
+		func(r OwnedRows) bool { return r.Name == schema.Name && r.Count > 0 })
+	if len(o.late) > 0 {
+		covers = o.late.Lookup()
+		erases = o.schemas[schema.Name] != nil // the rows cannot be counted any more
+	}
+	owns := o.ownsRequest(schema, covers)
 	visitors := forget.VisitorsOf(schema)
-	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
-		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistoriesAcrossSessions(schema)
-	})
+	shared := erases && forget.SharesHistoriesAcrossSessions(schema)
 	return func(c CachedRow) bool {
 		if !owns(c) {
 			session, ok := visitors.Session(c.Row)
-			return shared || ok && o.covered.Has(session)
+			return shared || ok && covers(session)
 		}
 		found := o.predictionsOf(model, false)
 		found.Count++
@@ -48,7 +53,7 @@ func (o *Owned) InPredictions(model string, schema *schemas.Schema) func(CachedR
 
 // ownsRequest returns a test for the owner's requests. A release's schema does not say which
 // columns form the key, so records are compared in the table's schema.
-func (o *Owned) ownsRequest(release *schemas.Schema) func(CachedRow) bool {
+func (o *Owned) ownsRequest(release *schemas.Schema, covers func(float64) bool) func(CachedRow) bool {
 	asSent := forget.IdentitiesOf(release)
 	named := forget.VisitorsOf(release).Named
 	inRecord := func(schemas.Row) bool { return false }
@@ -56,12 +61,12 @@ func (o *Owned) ownsRequest(release *schemas.Schema) func(CachedRow) bool {
 		if terms := schemas.NewTerms(release, own); terms.Related() {
 			asStored := forget.IdentitiesOf(own)
 			inRecord = func(row schemas.Row) bool {
-				return asStored.Has(terms.Convert(row), forget.Provenance{Request: true}, o.covered)
+				return asStored.Any(terms.Convert(row), forget.Provenance{Request: true}, covers)
 			}
 		}
 	}
 	return func(c CachedRow) bool {
-		return asSent.Has(c.Row, forget.Provenance{Aliases: c.Aliases, Request: true}, o.covered) ||
+		return asSent.Any(c.Row, forget.Provenance{Aliases: c.Aliases, Request: true}, covers) ||
 			!named(c.Row) && inRecord(c.Row)
 	}
 }

@@ -41,8 +41,10 @@ func (o *Owned) searchLog(pass *table.RowPass, keys map[predictionlog.Key]bool, 
 			if s, err := release(); err != nil {
 				failed = err
 			} else if values {
+				shown := found.describeEntry(s, e)
+				found.describeIdentity(pass.Schema(), row, shown)
 				found.Rows = append(found.Rows, OwnedRow{From: fmt.Sprintf("release %d", p.Release),
-					Arrived: time.Unix(e.At, 0).UTC(), Hidden: o.suspended, Values: found.describeEntry(s, e)})
+					Arrived: time.Unix(e.At, 0).UTC(), Hidden: o.suspended, Values: shown})
 			}
 		})
 		failed = cmp.Or(failed, err)
@@ -81,6 +83,25 @@ func (r *OwnedRows) describeEntry(s *schemas.Schema, e *predictionlog.Entry) map
 	}
 	r.Hashed = append([]string{keyColumn}, d.Hashed...)
 	return values
+}
+
+// describeIdentity adds the owners and the time that a logged prediction stores beside its inputs.
+// The row has the table's schema s.
+func (r *OwnedRows) describeIdentity(s *schemas.Schema, row schemas.Row, values map[string]any) {
+	d := forget.NewDescriber(s)
+	stored := d.Values(row)
+	for _, name := range predictionlog.IdentityColumns(s) {
+		if values[name] != nil {
+			continue
+		}
+		values[name] = stored[name]
+		if !slices.Contains(r.Columns, name) {
+			r.Columns = append(r.Columns, name)
+		}
+		if slices.Contains(d.Hashed, name) && !slices.Contains(r.Hashed, name) {
+			r.Hashed = append(r.Hashed, name)
+		}
+	}
 }
 
 // readable returns a predicted number or probability, or the likeliest class.

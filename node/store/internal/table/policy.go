@@ -47,14 +47,14 @@ type Policy struct {
 	lostTombstones error
 	lostExpiry     bool // Load found no intact copy of ExpiryFileName
 
-	saving sync.Mutex // serialises updates of tombstones
-
+	saving sync.Mutex    // serialises updates of tombstones
+	linked chan struct{} // see Linked
 }
 
 // NewPolicy returns a Policy that keeps all rows. dir is the node's directory, and box holds the
 // encryption key of the node's stores.
 func NewPolicy(dir string, box *seal.Box) *Policy {
-	p := &Policy{dir: dir, box: box.Sub("forgetting")}
+	p := &Policy{dir: dir, box: box.Sub("forgetting"), linked: make(chan struct{}, 1)}
 	p.tombstones.Store(new(forget.Tombstones))
 	p.suspended.Store(new(forget.Tombstones))
 	p.expiry.Store(new(ExpiryState))
@@ -113,6 +113,22 @@ func (p *Policy) UpdateTombstones(how func(forget.Tombstones) forget.Tombstones)
 		return err
 	}
 	p.tombstones.Store(&next)
+	return nil
+}
+
+// Linked returns a channel that receives a value after a session or record was linked to an erased
+// customer, or its rows were destroyed.
+func (p *Policy) Linked() <-chan struct{} { return p.linked }
+
+// link is like UpdateTombstones, and also signals Linked.
+func (p *Policy) link(how func(forget.Tombstones) forget.Tombstones) error {
+	if err := p.UpdateTombstones(how); err != nil {
+		return err
+	}
+	select {
+	case p.linked <- struct{}{}:
+	default:
+	}
 	return nil
 }
 

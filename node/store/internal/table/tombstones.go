@@ -76,8 +76,18 @@ func (tx *Tx) addTombstones(added forget.Tombstones) error {
 	if tx.IsDryRun() {
 		return nil
 	}
-	return tx.table.policy.UpdateTombstones(
+	return tx.table.policy.link(
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Merge(added) })
+}
+
+// EraseLate declares that the transaction destroys rows that were linked to an erased customer
+// after the erasure. It durably records that the node must destroy what it has derived from them.
+func (tx *Tx) EraseLate() error {
+	tx.SetErasure(true)
+	if tx.IsDryRun() {
+		return nil
+	}
+	return tx.table.policy.link(forget.Tombstones.NoteLateErasure)
 }
 
 // ErasedBy returns a predicate that selects the stored rows covered by the given tombstones.
@@ -92,10 +102,16 @@ func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 // there are none, the table keeps its key and its snapshots.
 func (pass *RowPass) DestroyUnswept(stones forget.Tombstones) error {
 	matcher := forget.NewMatcher(pass.Schema(), stones)
+	if matcher.Idle() {
+		return nil
+	}
 	pass.UseReserve()
-	_, err := pass.RemoveRows(func(row schemas.Row, m *engine.Meta) bool {
+	rows, err := pass.RemoveRows(func(row schemas.Row, m *engine.Meta) bool {
 		return matcher.Unswept(row, ProvenanceOf(m), m.Arrived)
 	})
+	if err == nil && rows > 0 {
+		err = pass.EraseLate()
+	}
 	if err != nil || pass.IsEmpty() {
 		return err
 	}

@@ -70,6 +70,9 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	fmt.Fprintln(t.Err, "older backups still contain the rows, and the federated models are "+
 		"unchanged; the node uses the federated models for predictions until it has retrained its "+
 		"personal models")
+	if len(o.Ambiguous) > 0 {
+		return usererr.WithHint(errors.New("the erasure is partial: "+ambiguousText(o)), ambiguousHint)
+	}
 	var reasons, hints []string
 	for _, name := range o.Gaps() {
 		reasons = append(reasons, oversight.GapOf(name).Why)

@@ -106,12 +106,23 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 		fmt.Fprintln(w, "tables skipped, because they are declared to describe no customers:",
 			strings.Join(o.Skipped, ", "))
 	}
+	if len(o.Ambiguous) > 0 {
+		fmt.Fprintf(w, "%s\n  fix: %s\n", ambiguousText(o), ambiguousHint)
+	}
 	for _, gap := range o.Gaps() {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node))
 	}
 	if o.Tombstone != nil {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone, f.noun()))
 	}
+}
+
+const ambiguousHint = "check with choir data show whose rows the id without .000 has, and use that " +
+	"id or the one without the point"
+
+func ambiguousText(o *store.Owned) string {
+	return "the id matches only as it is spelt, because its point may separate thousands; these " +
+		"tables may store it without .000, like another customer's: " + strings.Join(o.Ambiguous, ", ")
 }
 
 // hasSessions reports whether one of the searched tables has a session column.

@@ -196,6 +196,12 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 	if id = strings.TrimSpace(id); c.Session+c.SessionFile != "" && id != "" {
 		prefix = schemas.SessionPrefix
 	}
+	// A node cannot report this, because its answer must not depend on the customer.
+	if schemas.AmbiguousID(strings.TrimPrefix(id, schemas.SessionPrefix)) {
+		return nil, usererr.Usage("the id ends in .000, and its point may separate thousands, so an "+
+			"order could miss the customer or erase another one", "give the id without separators or "+
+			"decimals; if the shop's exports spell it this way, its owner must run choir data erase")
+	}
 	secret, err := ownerid.Pack(prefix + id)
 	if err != nil {
 		return nil, usererr.Usage(err.Error(), "issue a separate order for each customer")
