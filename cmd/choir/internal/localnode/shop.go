@@ -107,6 +107,12 @@ func (n Flag) LocalShops() (all []LocalShop, err error) {
 	return all, nil
 }
 
+// HasSeveralShops reports whether the node is one of several in a choir up directory.
+func (n Flag) HasSeveralShops() bool {
+	_, shops, _ := n.shops() // the command reports the error when it reads its configuration
+	return len(shops) > 1
+}
+
 // ServingShops returns the shops that have neither moved nor left, if there are several shops and no
 // flag has selected one.
 func (n *Flag) ServingShops() (all []LocalShop) {

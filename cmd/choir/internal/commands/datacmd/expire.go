@@ -28,6 +28,14 @@ See docs/how-to/retention.md.
 Example: choir data expire --yes`
 }
 
+// ChooseNode defaults to the first shop only without --yes.
+func (c *expireCommand) ChooseNode(t *cli.Terminal) error {
+	if c.Yes {
+		return c.Flag.ChooseNode(t)
+	}
+	return c.ChooseFirst(t)
+}
+
 // Run shows or destroys expired rows.
 func (c *expireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var all []store.Expiry

@@ -32,6 +32,14 @@ the node is running, and interrupt it at any time.
 Example: choir data repair --dry-run`
 }
 
+// ChooseNode defaults to the first shop only for a dry run.
+func (c *repairCommand) ChooseNode(t *cli.Terminal) error {
+	if !c.DryRun {
+		return c.Flag.ChooseNode(t)
+	}
+	return c.ChooseFirst(t)
+}
+
 // Run repairs the store. It asks for confirmation before dropping rows.
 func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	h, done, err := c.AllowMoved().OpenData(ctx, t)

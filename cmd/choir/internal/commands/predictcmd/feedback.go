@@ -65,6 +65,12 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			break
 		}
 	}
+	if errors.Is(err, node.ErrUnknownPrediction) && c.HasSeveralShops() {
+		return usererr.WithHint(
+			fmt.Errorf("%w; another shop's node made the prediction", node.ErrUnknownPrediction),
+			"check that --node names the shop that made the prediction; only then pass the inputs "+
+				"again: choir feedback ID yes KEY=VALUE … --node NAME")
+	}
 	if err != nil {
 		return err
 	}

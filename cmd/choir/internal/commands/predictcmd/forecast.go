@@ -104,7 +104,8 @@ func (c *Command) sendForecasts(
 	}
 	if refused > c.SkipBad {
 		return usererr.WithHint(fmt.Errorf("%d series got no forecast", refused),
-			"their rows stay in the output, without values; add --skip-bad N to allow up to N such series")
+			"their rows stay in the output, without values; add --as-is to accept too short a history, "+
+				"or --skip-bad N to allow up to N such series")
 	}
 	if refused+unordered > c.SkipBad {
 		return usererr.WithHint(errors.New("the stock on hand is unknown for "+

@@ -21,6 +21,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
@@ -196,6 +197,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	response.print(t.Out, inputs.labels)
 	if response.Parameters["answer"] == "personal" {
 		note := "this prediction is from the personal model, which the node adapted to its own rows"
+		if scorer, err := c.nodeScorer(ctx, t); err == nil && scorer.Schema.Problem() == schemas.Totals {
+			note = "this forecast is from the node's own mix of the federated model and smoothing"
+		}
 		if c.Reasons {
 			note += "; the explanation (--reasons) is from the federated model"
 		}

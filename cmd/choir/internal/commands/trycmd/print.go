@@ -43,7 +43,11 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	if r.Totals != nil {
 		fmt.Fprintln(w, r.Totals.Note())
 	}
-	fmt.Fprintf(w, "%s\n\n%s:\n", r.Summary(), r.Title())
+	fmt.Fprintln(w, r.Summary())
+	if note := r.SkippedNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
+	fmt.Fprintf(w, "\n%s:\n", r.Title())
 	if err := printTable(w, r.Table()); err != nil {
 		return err
 	}

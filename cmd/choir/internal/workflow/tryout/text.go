@@ -95,11 +95,19 @@ func (r *Result) SplitNotes() (all []string) {
 			"The moving average has a window of %s.", r.seriesColumns(), r.Ahead(),
 			format.Count(s.Window, "row")))
 	}
-	if names := r.Split.SkippedNodes; len(names) > 0 {
-		all = append(all, "These nodes were not evaluated, because they have no test rows or no "+
-			"training rows: "+firstFew(names)+".")
+	if note := r.SkippedNote(); note != "" {
+		all = append(all, note)
 	}
 	return all
+}
+
+// SkippedNote names the nodes that were not evaluated, or returns "".
+func (r *Result) SkippedNote() string {
+	if len(r.Split.SkippedNodes) == 0 {
+		return ""
+	}
+	return "These nodes were not evaluated, because they have no test rows or no training rows: " +
+		firstFew(r.Split.SkippedNodes) + "."
 }
 
 // Ahead says how far ahead the test rows of time series are forecast.
