@@ -53,7 +53,9 @@ func (o *Owned) InPredictions(model string, schema *schemas.Schema) func(CachedR
 
 // ownsRequest returns a test for the owner's requests. A release's schema does not say which
 // columns form the key, so records are compared in the table's schema.
-func (o *Owned) ownsRequest(release *schemas.Schema, covers func(float64) bool) func(CachedRow) bool {
+func (o *Owned) ownsRequest(
+	release *schemas.Schema, covers func(float64) bool,
+) func(CachedRow) bool {
 	asSent := forget.IdentitiesOf(release)
 	named := forget.VisitorsOf(release).Named
 	inRecord := func(schemas.Row) bool { return false }

@@ -117,8 +117,8 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 	}
 }
 
-const ambiguousHint = "check with choir data show whose rows the id without .000 has, and use that " +
-	"id or the one without the point"
+const ambiguousHint = "check with choir data show whose rows the id without .000 has, and use " +
+	"that id or the one without the point"
 
 func ambiguousText(o *store.Owned) string {
 	return "the id matches only as it is spelt, because its point may separate thousands; these " +
