@@ -258,7 +258,6 @@ func (d *drafter) draft() (*Draft, error) {
 		return nil, err
 	}
 	d.askAboutTime(out)
-	d.askAboutGuests(out)
 	d.markInherited(out)
 	d.markTimesOfDay(out)
 	d.setZone(out)

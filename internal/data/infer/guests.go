@@ -6,14 +6,15 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
 
-// If all guests share one customer id, a recommender takes strangers' orders for one history. Their
-// items count as related, and as bought before in the metrics and the baseline.
+// If all guests share one customer id, strangers' orders count as one history: in history features,
+// in erasures, and in a recommender's related items, metrics and baseline.
 
 var (
 	guestWords = regexp.MustCompile(`(?i)^\W*(guest|anonymous|anon|unknown|walk.?in|cash|not set|gast|` +
@@ -32,11 +33,11 @@ const (
 	placeholderTimes     = 2
 )
 
-// askAboutGuests asks about an id in a log's customer column that seems to stand for many people.
+// askAboutGuests asks about an id in the owner column that seems to stand for many people.
 func (d *drafter) askAboutGuests(out *Draft) {
 	s := out.Schema
 	k := slices.IndexFunc(s.Columns, isOwner)
-	if !s.Baskets || k < 0 {
+	if k < 0 {
 		return
 	}
 	customer, _ := d.findColumn(s.Columns[k].Name) // a drafted column exists
@@ -57,6 +58,7 @@ func (d *drafter) askAboutGuests(out *Draft) {
 }
 
 // visitsOf counts each customer's sessions or orders, or else the distinct times of their rows.
+// Without any of those, each row is a visit.
 func (d *drafter) visitsOf(customer *profile, s *schemas.Schema) map[string]int {
 	var by *profile
 	for _, c := range s.Columns {
@@ -68,9 +70,16 @@ func (d *drafter) visitsOf(customer *profile, s *schemas.Schema) map[string]int 
 		by = group
 	}
 	visits, seen := map[string]int{}, map[[2]string]bool{}
-	keys := d.cells(by)
+	var keys []string
+	if by != nil {
+		keys = d.cells(by)
+	}
 	for i, id := range d.cells(customer) {
-		if visit := [2]string{id, keys[i]}; id != "" && !seen[visit] {
+		visit := [2]string{id, strconv.Itoa(i)}
+		if i < len(keys) {
+			visit[1] = keys[i]
+		}
+		if id != "" && !seen[visit] {
 			seen[visit] = true
 			visits[id]++
 		}

@@ -237,6 +237,7 @@ func (c *collection) draftSchema() (*Draft, error) {
 		c.setSaleNumber(all, out)
 		c.askAboutOwner(all, out)
 	}
+	all.askAboutGuests(out)
 	if err := c.askAboutStatuses(out); err != nil {
 		return nil, err
 	}

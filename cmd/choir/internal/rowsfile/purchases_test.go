@@ -2,6 +2,7 @@ package rowsfile
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -89,5 +90,29 @@ func TestDraftAsksAboutOneIDForAllGuests(t *testing.T) {
 		"a good customer": {files: log("500", 5), want: all("baskets: true")},
 		"customer 0":      {files: log("0", 50), want: all("baskets: true")},
 		"an event log":    {files: all(events), refusal: `user_id: the id "guest"`},
+	})
+}
+
+func TestRiskDraftAsksAboutOneIDForAllGuests(t *testing.T) {
+	orders := func(timed bool) []string {
+		text := rows("ordered_at,customer_id,total,returned", 300, func(i int) string {
+			who := fmt.Sprint("C", 100+i%59)
+			if i%5 < 2 {
+				who = "guest"
+			}
+			return fmt.Sprintf("%s,%s,%d.5,%v",
+				time.Unix(1_750_000_000+int64(i)*50_000, 0).UTC().Format(time.DateTime), who, i%47, i%7 < 2)
+		})
+		if !timed {
+			text = regexp.MustCompile(`(?m)^[^,\n]*,`).ReplaceAllString(text, "")
+		}
+		return all(text)
+	}
+	const asked = `customer_id: the id "guest".*\n.*--missing guest`
+	checkDrafts(t, map[string]draftCase{
+		"with history": {files: orders(true), label: "returned", flags: DraftFlags{LabelDelay: "7d"},
+			refusal: asked},
+		"without times": {files: orders(false), label: "returned", refusal: asked},
+		"confirmed":     {files: orders(true), label: "returned", asIs: true, want: all("owner: true")},
 	})
 }
