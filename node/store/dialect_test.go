@@ -86,9 +86,9 @@ func TestOnlyAFirstImportOrASchemaChangesTheZone(t *testing.T) {
 	wantOrder(t, s, readers.CSV{Zone: "Europe/Berlin"}, "2025-12-01 20:00;1;1",
 		"12-01 19:00", 1, 20)
 	must(t, s.SetSchema(timedSchema(t, "Europe/London")))
-	wantOrder(t, s, readers.CSV{}, "2025-12-01 20:00;2;1", "12-01 20:00", 2, 20)
-	wantOrder(t, s, readers.CSV{Zone: "+08:00"}, "2025-12-01 20:00;3;1", "12-01 12:00", 3, 12)
-	wantOrder(t, s, readers.CSV{}, "2025-12-01 20:00;4;1", "12-01 12:00", 4, 12)
+	wantOrder(t, s, readers.CSV{}, "2025-12-02 20:00;2;1", "12-02 20:00", 2, 20)
+	wantOrder(t, s, readers.CSV{Zone: "+08:00"}, "2025-12-03 20:00;3;1", "12-03 12:00", 3, 12)
+	wantOrder(t, s, readers.CSV{}, "2025-12-03 20:00;4;1", "12-03 12:00", 4, 12)
 	if zone := s.Schema().Zone(); zone != "Europe/London" {
 		t.Errorf("the table's zone is %s", zone)
 	}

@@ -57,9 +57,10 @@ const (
 	Notation              // values are ambiguous and may have been misread
 	Keys                  // different rows may have the same value in the key column
 	Emptied               // all values of a column are now 0 or missing
-	Dates                 // day and month may be swapped, or the zone is unclear
+	Dates                 // day and month may be swapped, or times may be shifted
 	Spelling              // an id may be written as 77, 77.0 or 77,0
 	Negative              // a label that is a duration is negative
+	Zone                  // times have a zone abbreviation, and need a zone that fits it
 )
 
 // Level is the strength of the evidence for a warning.
@@ -91,6 +92,8 @@ var (
 	// ErrRejected is wrapped by the error for a file that was rejected because of validation
 	// warnings.
 	ErrRejected = errors.New("the file failed data validation")
+	// ErrZone is wrapped together with ErrRejected if all such warnings have the kind Zone.
+	ErrZone = errors.New("the times need another time zone")
 	// ErrTotals is wrapped by the error for a row of totals, which can be skipped like a bad row.
 	ErrTotals = errors.New("this looks like a row of totals")
 )
@@ -119,6 +122,9 @@ type Review struct {
 	Warned []Warning // output: warnings that did not reject the file
 	Totals int       // output: how many rows were skipped because they hold totals
 	Clocks Clocks    // output: the kinds of times that the rows have
+	// Zone is an output: the zone in which times without an offset were read, or "" if there were
+	// none. UsualZone is the one in which the table reads them without the option.
+	Zone, UsualZone string
 	// OnlyDates is an output. It is true if no time was written with a time of day.
 	OnlyDates bool
 	// The `Held` field is an output. It collects warnings about sudden changes of scale that have
@@ -157,21 +163,26 @@ const maxListed = 8
 // only warnings about ambiguous values (the kind [Notation]).
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
 	var stops []string
+	onlyZone := true
 	r.Warned = nil
 	for _, w := range all {
 		switch {
 		case asIs && w.Kind != Notation:
 		case w.Level >= Likely:
 			stops = append(stops, w.Text(file))
+			onlyZone = onlyZone && w.Kind == Zone
 		default:
 			r.Warned, warnings = append(r.Warned, w), append(warnings, w.Text(file))
 		}
 	}
-	if len(stops) > 0 {
-		return nil, usererr.WithKind(errors.New(strings.Join(truncate(stops, file), "\n")),
-			ErrRejected)
+	if len(stops) == 0 {
+		return truncate(warnings, file), nil
 	}
-	return truncate(warnings, file), nil
+	err = usererr.WithKind(errors.New(strings.Join(truncate(stops, file), "\n")), ErrRejected)
+	if onlyZone {
+		err = usererr.WithKind(err, ErrZone)
+	}
+	return nil, err
 }
 
 func truncate(all []string, file string) []string {

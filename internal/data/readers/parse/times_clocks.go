@@ -14,6 +14,7 @@ import (
 type clocks struct {
 	found              validate.Clocks
 	hasDates, hasTimes bool // without and with a time of day
+	zoneless           bool // some time or date has no offset
 	// shapes has a bit for each length of a time and kind of last character. One time of each shape
 	// is parsed, because a second parse of every time would slow imports down.
 	shapes [2]uint64
@@ -34,6 +35,7 @@ func (f *fieldParser) observeClock(text string) {
 	}
 	if shape := uint64(1) << (len(text) % 64); *seen&shape == 0 {
 		*seen |= shape
+		c.zoneless = c.zoneless || !isDateInDigits(text) && schemas.Zoneless(text)
 		if isOnlyDate(text) {
 			c.hasDates = true
 			return

@@ -115,6 +115,9 @@ type ReadSettings struct {
 	Settings string `json:"settings,omitempty"`
 	// Sheet is a digest of the sheet's name, if the file is a workbook with several sheets.
 	Sheet string `json:"sheet,omitempty"`
+	// Zone is the zone in which times without an offset were read. It is empty if the file had none,
+	// or was imported before version 7.
+	Zone string `json:"zone,omitempty"`
 }
 
 func (r *ImportRecord) slot() string  { return string(slotImport) + r.ID }

@@ -276,6 +276,7 @@ func (f *fileWriter) addToEarlier(ctx context.Context, p *planner) (*engine.Impo
 	if f.src.hasNewSettings(r) {
 		r.ReadSettings = f.src.readSettings()
 	}
+	r.Zone = cmp.Or(r.Zone, f.src.readSettings().Zone)
 	if r.Lost > 0 && p.index == nil {
 		to.Now = r.Time.Unix()
 	}

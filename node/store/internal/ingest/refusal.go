@@ -70,6 +70,9 @@ func (p *planner) check(ctx context.Context) error {
 	if err := p.checkSameRows(); err != nil {
 		return err
 	}
+	if err := p.checkSameZone(ctx); err != nil {
+		return err
+	}
 	if err := p.checkShiftedRows(ctx); err != nil {
 		return err
 	}

@@ -40,6 +40,9 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 	if all != [len(all)]string{} {
 		w.Settings = short(all)
 	}
+	if how.Review != nil {
+		w.Zone = how.Review.Zone
+	}
 	if read := how.Review; read != nil && read.Sheet != "" && !read.OnlySheet {
 		w.Sheet = short(read.Sheet)
 	}
