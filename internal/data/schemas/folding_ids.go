@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"unicode"
@@ -53,4 +54,30 @@ func (v *Values) withFoldedIDs() *Values {
 		}
 	}
 	return &out
+}
+
+// MayGroupThousands reports whether a trimmed id is ambiguous, and column c does not list it.
+func MayGroupThousands(c *Column, id string) bool {
+	return AmbiguousID(id) && !slices.Contains(c.Categories, id)
+}
+
+// checkThousands rejects a request's id such as "1.000" if it would be read as 1. A JSON number is
+// not ambiguous.
+func (s *Schema) checkThousands(c *Column, v *Values) error {
+	if !FoldsIDs(s, c) && (c.Kind != ID || len(c.Categories) == 0) {
+		return nil
+	}
+	for k := range max(len(v.Texts), len(v.Mixed)) {
+		var id string
+		if v.Texts != nil {
+			id = v.Texts[k]
+		} else {
+			id, _ = v.Mixed[k].(string)
+		}
+		if MayGroupThousands(c, strings.TrimSpace(id)) {
+			return inputError(k, c.Name, errors.New("this id ends in .000, but the point may separate "+
+				"thousands; send ids without separators or decimals"))
+		}
+	}
+	return nil
 }

@@ -127,6 +127,9 @@ func (s *Schema) ReadInputs(
 			ends = append(ends, endInput{i, *column})
 			continue
 		}
+		if err := s.checkThousands(&s.Columns[i], column); err != nil {
+			return nil, err
+		}
 		column, err := s.numbered(&s.Columns[i], column, unseen)
 		if err != nil {
 			return nil, err
@@ -143,6 +146,9 @@ func (s *Schema) ReadInputs(
 		zones := Zones{Hours: s.Columns[i].Zone}
 		for k := 0; s.Columns[i].Kind == Time && k < min(n, column.Len()); k++ {
 			text := DateText(&s.Columns[i], strings.TrimSpace(column.text(k)))
+			if err := s.Columns[i].checkAbbreviation(text); err != nil && !math.IsNaN(rows[k][places[i]]) {
+				return nil, inputError(k, name, err)
+			}
 			if err := s.setParts(rows[k], places, text, zones); err != nil {
 				return nil, fmt.Errorf("row %d: %w", k+1, err)
 			}

@@ -1,7 +1,6 @@
 package validate
 
 import (
-	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
@@ -37,7 +36,7 @@ func (t *thousands) observe(line int, c *schemas.Column, text string) {
 		t.padded = strings.Clone(text)
 	}
 	t.several = t.several || text != t.padded
-	if t.id == "" && schemas.AmbiguousID(text) && !slices.Contains(c.Categories, text) {
+	if t.id == "" && schemas.MayGroupThousands(c, text) {
 		t.id = strings.Clone(text)
 		t.line = line
 	}

@@ -42,6 +42,7 @@ var namedErrors = []struct {
 	{"CATALOGUE_COLUMNS", productfile.ErrColumns},
 	{"REPEATED_ID", store.ErrRepeatedID},
 	{"DOUBT", validate.ErrRejected},
+	{"ZONE", validate.ErrZone},
 	{"TOTALS", validate.ErrTotals},
 	{"DECIMAL_COMMA", validate.ErrDecimalComma},
 	{"THOUSANDS", validate.ErrThousands},

@@ -123,8 +123,8 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 		o.Zone = "+" + o.Zone[1:]
 	}
 	// A table's stored format options, such as its date format, describe the files that are usually
-	// imported into it. A JSON body comes from a different program, so those options must not be
-	// applied to it.
+	// imported into it. A JSON body comes from a different program, so only the markers for missing
+	// values apply to it.
 	start := bytes.TrimLeft(body, "\ufeff \t\r\n")
 	src.Unrelated = bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("["))
 	if o.AsIs = given.Has("as_is") && asIs != "false"; o.AsIs && asIs != "" && asIs != "true" {
@@ -198,6 +198,7 @@ var ingestErrors = []struct {
 		"send the batch again later; run choir node status to check for damage"},
 	{validate.ErrIncompleteEvent, 0, "an event needs a session or a customer, and an item or a " +
 		"search term; leave out other events, such as views of the home page"},
+	{validate.ErrZone, 0, "name the time zone with ?zone=, or send times with an offset such as +01:00"},
 	{validate.ErrRejected, 0, "correct the batch; if it is already correct, add ?as_is"},
 	{validate.ErrTotals, 0, "remove the totals row and send the batch again; if the row is ordinary " +
 		"data, add ?as_is"},
@@ -218,6 +219,9 @@ var ingestErrors = []struct {
 			"its header"},
 }
 
+// zoneParameter rewrites advice on the flag --zone for HTTP clients.
+var zoneParameter = strings.NewReplacer("set --zone to", "set ?zone= to", "--zone UTC", "?zone=UTC")
+
 func writeIngestError(w http.ResponseWriter, err error) {
 	errReply, code := ingestErrorReply{ErrorReply: newErrorReply(err)}, 0
 	if bad, ok := errors.AsType[*validate.BadRow](err); ok {
@@ -229,6 +233,7 @@ func writeIngestError(w http.ResponseWriter, err error) {
 			break
 		}
 	}
+	errReply.Error = zoneParameter.Replace(errReply.Error)
 	if errReply.Strict {
 		errReply.Hint += "; the table would accept these rows with grow: true in its schema"
 	}

@@ -2,6 +2,7 @@ package inference
 
 import (
 	"maps"
+	"strings"
 	"testing"
 
 	"choir.example/internal/data/schemas"
@@ -32,5 +33,26 @@ func TestRequestsNameTheTimeOfDayAsTheTableDoes(t *testing.T) {
 		maps.All(map[string][]any{"at": {"2026-03-01"}, "Uhrzeit": {"12:00"}}))
 	if noon := 1772366400.0; err != nil || rows[0][0] != noon {
 		t.Errorf("got %f, %v", rows, err)
+	}
+}
+
+func TestRequestsRefuseWhatImportsRefuse(t *testing.T) {
+	s := &schemas.Schema{Label: "y", FoldIDs: true, Columns: []schemas.Column{
+		{Name: "at", Kind: schemas.Time, Zone: "America/New_York"},
+		{Name: "customer", Owner: true},
+		{Name: "y", Kind: schemas.Boolean}}}
+	s.Complete()
+	for _, c := range []struct{ input, value, want string }{
+		{"at", "2020-01-05 10:00:00 CET", "is in CET, but would be read in America/New_York"},
+		{"at", "2020-01-05 10:00:00 EST", ""},
+		{"at", "2020-07-05 10:00:00 EDT", ""},
+		{"customer", "1.000", "may separate thousands"},
+		{"customer", "1.0", ""},
+		{"customer", "1234.000", ""},
+	} {
+		_, err := s.RowsFromInputs(1, maps.All(map[string][]any{c.input: {c.value}}))
+		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.value, err, c.want)
+		}
 	}
 }

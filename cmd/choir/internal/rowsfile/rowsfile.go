@@ -132,6 +132,9 @@ func ScoringHint(err error) string {
 }
 
 func hintByKind(err error) string {
+	if errors.Is(err, validate.ErrZone) { // --as-is would read the times in the wrong zone
+		return "name the file's time zone with --zone"
+	}
 	var matched []string
 	for _, c := range hints {
 		if errors.Is(err, c.kind) {

@@ -67,11 +67,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 		f.numbers[i].form = form
 	}
 	f.applyDialect(form)
-	if config.Missing != "" {
-		for word := range strings.SplitSeq(config.Missing, ",") {
-			f.missing = append(f.missing, strings.TrimSpace(word))
-		}
-	}
+	f.missing = dialects.Markers(config.Missing)
 	return f
 }
 
@@ -158,8 +154,7 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 
 // isMissing reports whether the format options list a trimmed text as a missing value.
 func (f *fieldParser) isMissing(text string) bool {
-	return f.missing != nil &&
-		(slices.Contains(f.missing, text) || slices.Contains(f.missing, schemas.SingleSpaced(text)))
+	return schemas.IsMarker(f.missing, text)
 }
 
 // parseValue parses a string or a JSON value as column k, and extends the schema with new values if

@@ -3,7 +3,7 @@ package parse
 import (
 	"cmp"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"choir.example/internal/data/schemas"
@@ -26,26 +26,27 @@ func (a *abbreviations) observe(line int, text string, zones schemas.Zones, need
 	if name == "" || name == a.first || a.warnings != nil {
 		return
 	}
-	w := validate.Warning{Kind: validate.Dates, Level: validate.Certain, Line: line}
+	w := validate.Warning{Kind: validate.Zone, Level: validate.Certain, Line: line}
 	zone := cmp.Or(zones.Written, zones.Hours)
 	switch {
 	case needsZone && isUnknownZone(zone):
 		w.Message = fmt.Sprintf("the times are in %s, and such abbreviations are ambiguous", name)
-		w.Hint = "set --zone to the time zone of this file, such as America/New_York; if the table " +
+		w.Hint = "set --zone to the time zone of these times" + exampleZone(name) + "; if the table " +
 			"already holds such times without a zone, --zone UTC keeps them as written"
-	case a.first == "" && !mayAbbreviate(name, zone):
+	case a.first == "" && !schemas.MayAbbreviate(name, zone):
 		w.Message = fmt.Sprintf("the times are in %s, but would be read in %s", name, zone)
-		w.Hint = "set --zone to the time zone of this file"
+		w.Hint = "set --zone to the time zone of these times" + exampleZone(name)
 	case a.first == "":
 		a.first = name
 		return
-	case regionOf(name) == regionOf(a.first) && isOffset(zone):
+	case schemas.ZoneRegion(name) == schemas.ZoneRegion(a.first) && isOffset(zone):
 		w.Message = fmt.Sprintf("the times are in both %s and %s, but would all be read at %s",
 			a.first, name, zone)
-		w.Hint = "set --zone to a zone with summer time, such as America/New_York"
-	case regionOf(name) == regionOf(a.first):
+		w.Hint = "set --zone to a zone with summer time" + exampleZone(name)
+	case schemas.ZoneRegion(name) == schemas.ZoneRegion(a.first):
 		return
 	default:
+		w.Kind = validate.Dates // no zone fits both
 		w.Message = fmt.Sprintf("the times are in both %s and %s", a.first, name)
 		w.Hint = "abbreviations are ambiguous, so export the times in one zone, or with offsets " +
 			"such as -05:00"
@@ -77,23 +78,18 @@ func (a *abbreviations) inRepeatedHour(text string, zones schemas.Zones) (_ time
 	return time.Time{}, false
 }
 
-// mayAbbreviate reports false if a zone is known by other abbreviations. UTC fits all, because it
-// keeps local times as they are written.
-func mayAbbreviate(name, zone string) bool {
-	location, err := timezone.Load(zone)
-	if zone == "" || err != nil || timezone.IsUTC(zone) {
-		return true
-	}
-	// Any recent year will do.
-	for _, month := range []time.Month{time.January, time.July} {
-		own, _ := time.Date(2025, month, 1, 0, 0, 0, 0, location).Zone()
-		if !strings.HasSuffix(own, "T") || regionOf(own) == regionOf(name) {
-			return true
+// exampleZones use the most common abbreviations.
+var exampleZones = []string{"America/New_York", "America/Chicago", "America/Denver",
+	"America/Los_Angeles", "Europe/London", "Europe/Berlin", "Europe/Athens", "Asia/Kolkata",
+	"Asia/Tokyo", "Australia/Sydney"}
+
+// exampleZone returns a clause that names a zone with the given abbreviation, or "" if it knows none.
+func exampleZone(name string) string {
+	for _, zone := range exampleZones {
+		location, err := timezone.Load(zone)
+		if err == nil && slices.Contains(schemas.AbbreviationsOf(location), name) {
+			return ", such as " + zone
 		}
 	}
-	return false
+	return ""
 }
-
-// regionOf returns what the abbreviations of standard and summer time have in common, such as E for
-// EST and EDT, or CE for CET and CEST.
-func regionOf(name string) string { return strings.TrimRight(name, "SDT") }

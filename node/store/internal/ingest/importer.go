@@ -34,6 +34,7 @@ type Importer struct {
 	hashed       hashedCounts
 	batchHistory batchHistory
 	timeSample   atomic.Pointer[timeSample]
+	markers      atomic.Pointer[savedMarkers]
 	vocabularies growth.Vocabularies // shared by all writers
 }
 
