@@ -64,7 +64,7 @@ func (t *Tables) FinishErasures(ctx context.Context) error {
 }
 
 // Late describes the unfinished erasures of sessions and records that were linked to an erased
-// customer later.
+// customer later. See [choir.example/node/store/internal/retention.Late].
 type Late = retention.Late
 
 // Linked returns a channel that receives a value when FindLate may have a new result.
