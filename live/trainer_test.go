@@ -181,6 +181,11 @@ func TestTrainerUnderUnits(t *testing.T) {
 	as := func(id int) syscall.SysProcAttr {
 		return syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}}
 	}
+	probe := exec.Command(python.With(t, "json"), "-V")
+	probe.SysProcAttr = new(as(other))
+	if err := probe.Run(); err != nil {
+		tier.Unsupported(t, "needs a Python that other users may run: %v", err)
+	}
 	dir := strings.TrimSpace(must(t, "/", "mktemp", "-d", "-p", "/tmp")) // accessible to other users
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s.choir("token", "create", "--out", "token")
