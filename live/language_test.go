@@ -60,7 +60,7 @@ assert result["final"]["loss"] < result["baseline_loss"], result'`
 }
 
 func TestLanguageGuideWithATinyModel(t *testing.T) {
-	tier.Python.Require(t)
+	tier.Language.Require(t)
 	t.Parallel()
 	followLanguageGuide(t, `python3 "$root/internal/job/trainer/testdata/tiny_language.py" tiny`,
 		"tiny", 40)
