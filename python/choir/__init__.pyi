@@ -75,7 +75,7 @@ class Rows:
 # The rest is for the package's own modules.
 
 type _Arrays = dict[str, Any]
-type _Measured = tuple[int, float | None, float]
+type _Measured = tuple[int, float | None, float | None]
 
 _given: dict[str, Callable[..., Any]]
 _NO_START: str

@@ -112,7 +112,7 @@ class ClientFunction(WithContext):
         self.keep_state()
         return examples
 
-    def evaluate(self, task: Task) -> tuple[int, float | None, float]:
+    def evaluate(self, task: Task) -> tuple[int, float | None, float | None]:
         self.context = self.context_of(task)
         return super().evaluate(task)
 
