@@ -60,7 +60,7 @@ func TestWindowsKeysArePrivate(t *testing.T) {
 	}
 	var exposed *ExposedError
 	if _, err := ReadPrivate(path); !errors.As(err, &exposed) ||
-		!strings.Contains(exposed.Cure(), `icacls "`+path+`" /inheritance:r`) {
+		!strings.Contains(exposed.Fix(), `icacls "`+path+`" /inheritance:r`) {
 		t.Errorf("a key that everybody may read: %v", err)
 	}
 	if err := osfile.Restrict(path); err != nil {
