@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -265,7 +264,7 @@ func (u *upgrade) leavesOut(old string) {
 
 // complete checks that all rounds closed at the first attempt and that each update was counted
 // once. A node's update may be missing only from rounds during its restart, with one gap per
-// restart, or after the leader has stopped waiting for it, which happens on a busy machine.
+// restart.
 func (u *upgrade) complete() {
 	u.t.Helper()
 	got := u.exact("long")
@@ -279,7 +278,7 @@ func (u *upgrade) complete() {
 		case *audit.RoundOpened:
 			got.rounds--
 		case *audit.RoundClosed:
-			if r.Count != 3 && !short[r.Job] && !u.timedOut(r.Job, r.Round) {
+			if r.Count != 3 && !short[r.Job] {
 				gaps++
 				u.t.Logf("from round %d of job %s on, an update is missing", r.Round, r.Job)
 			}
@@ -299,27 +298,6 @@ func (u *upgrade) complete() {
 	if got.rounds != 0 {
 		u.t.Errorf("%d attempts were opened and not closed", -got.rounds)
 	}
-}
-
-// timedOut reports whether a round lasted as long as a leader waits for a slow node, at least.
-func (u *upgrade) timedOut(job string, round uint64) bool {
-	const minWait = 2 * time.Second // see the package presence
-	start, found := u.closedAt(job, round-1)
-	end, _ := u.closedAt(job, round)
-	return found && end.Sub(start) >= minWait
-}
-
-// closedAt returns the time at which a coordinator logged the end of a round.
-func (u *upgrade) closedAt(job string, round uint64) (at time.Time, found bool) {
-	line := regexp.MustCompile(
-		fmt.Sprintf(`time=(\S+) .*msg="round closed" .*job=%s round=%d `, job, round))
-	for _, p := range u.started {
-		if match := line.FindStringSubmatch(p.log.String()); match != nil {
-			at, err := time.Parse(time.RFC3339, match[1])
-			return at, err == nil
-		}
-	}
-	return time.Time{}, false
 }
 
 // sameHeads checks that each coordinator exports the same audit log.
