@@ -11,22 +11,29 @@ import (
 	"strings"
 
 	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/platform/shred"
 	"choir.example/model"
 )
 
 // Up to version 6, a node stored the personal tensors together with any state that the trainer had
 // not marked as erasable, such as a Flower client's context.state. It sealed no state with the key
 // of a table. Only the job's model says where the tensors end, so the files are migrated as soon as
-// the node has one. Until then, an erasure destroys them whole, and a marked state is sealed with
-// the keys of all tables, because the job's own is unknown.
+// the node has one. Until then, they end whole with an erasure or with any row of any table, because
+// the job's own is unknown.
 const (
 	oldPersonalPart statePart = "personal-"
 	oldErasablePart statePart = "trainer-"
+	// sealedOld starts the name of such a file once it is sealed with the keys of all tables. Under
+	// its former name, a downgraded node would take the ciphertext for tensors.
+	sealedOld = "sealed-"
 )
 
+var oldParts = []statePart{oldErasablePart, oldPersonalPart, sealedOld + oldErasablePart,
+	sealedOld + oldPersonalPart}
+
 func isOldPart(name string) bool {
-	return strings.HasPrefix(name, string(oldPersonalPart)) ||
-		strings.HasPrefix(name, string(oldErasablePart))
+	return slices.ContainsFunc(oldParts,
+		func(p statePart) bool { return strings.HasPrefix(name, string(p)) })
 }
 
 // MigrateStates migrates what earlier versions stored for the jobs of the saved releases. Call it
@@ -86,11 +93,14 @@ func (keys tableKeys) open(state []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// sealOld seals the marked states that are not migrated yet. No task or erasure may be running.
+// sealOld seals the files that are not migrated yet. No task or erasure may be running.
 func (c *StrategyState) sealOld(keys tableKeys) error {
+	if len(keys) == 0 {
+		return nil
+	}
 	entries, err := os.ReadDir(c.dir)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), string(oldErasablePart)) {
+		if isOldPart(e.Name()) && !strings.HasPrefix(e.Name(), sealedOld) {
 			err = errors.Join(err, c.sealOldFile(e.Name(), keys))
 		}
 	}
@@ -98,25 +108,24 @@ func (c *StrategyState) sealOld(keys tableKeys) error {
 }
 
 func (c *StrategyState) sealOldFile(name string, keys tableKeys) error {
-	state, err := c.read(name)
-	var round []byte
-	if strings.HasPrefix(name, oldErasablePart.previousFile("")) && len(state) >= 8 {
-		round, state = state[:8], state[8:]
-	}
-	if err != nil || len(keys) == 0 || len(state) == 0 || bytes.HasPrefix(state, []byte(tableSealed)) {
+	content, err := c.read(name)
+	if err != nil || content == nil { // a crash may have interrupted the shredding below
 		return err
 	}
-	if state, err = keys.seal(state); err != nil {
+	if content, err = keys.seal(content); err != nil {
 		return err
 	}
-	return c.write(name, slices.Concat(round, state))
+	if err := c.write(sealedOld+name, content); err != nil {
+		return err
+	}
+	return shred.File(c.file(name).Path)
 }
 
 // migrateState moves what earlier versions stored for a model's job to the current files.
 func (w *Trainer) migrateState(m *model.Model, key tableKey) error {
 	c := w.StrategyState
 	job := m.External.Job
-	if !c.hasPart(job, oldPersonalPart, oldErasablePart) {
+	if !c.hasPart(job, oldParts...) {
 		return nil
 	}
 	size, err := outside.PersonalBytes(m)
@@ -137,12 +146,15 @@ type splitState struct{ tensors, state []byte }
 func (c *StrategyState) migrate(
 	job string, tensorBytes int, erased bool, key tableKey, all tableKeys,
 ) error {
-	round, roundErr := c.lastOldRound(job)
-	before, beforeErr := c.loadOld(job, round, tensorBytes, erased, all)
-	after, afterErr := c.loadOld(job, 0, tensorBytes, erased, all)
-	if err := errors.Join(roundErr, beforeErr, afterErr); err != nil {
+	personal, personalErr := c.loadOld(oldPersonalPart, job, all)
+	erasable, erasableErr := c.loadOld(oldErasablePart, job, all)
+	if err := errors.Join(personalErr, erasableErr); err != nil {
 		return err
 	}
+	round := max(personal.round, erasable.round)
+	before := splitOld(personal.startOf(round), erasable.startOf(round), tensorBytes, erased)
+	after := splitOld(personal.after, erasable.after, tensorBytes, erased)
+	var beforeErr, afterErr error
 	before.state, beforeErr = key.seal(job, before.state)
 	after.state, afterErr = key.seal(job, after.state)
 	if err := errors.Join(beforeErr, afterErr); err != nil {
@@ -153,7 +165,7 @@ func (c *StrategyState) migrate(
 	defer c.mu.Unlock()
 	// An erasure may have destroyed the old files meanwhile. The file of the tensors is written
 	// last, so it shows that the new files are complete.
-	if c.hasPart(job, oldPersonalPart, oldErasablePart) && !c.exists(personalPart.file(job)) {
+	if c.hasPart(job, oldParts...) && !c.exists(personalPart.file(job)) {
 		if err := c.writePart(erasablePart, job, round, before.state, after.state); err != nil {
 			return err
 		}
@@ -161,39 +173,54 @@ func (c *StrategyState) migrate(
 			return err
 		}
 	}
-	return c.destroyParts(job, oldErasablePart, oldPersonalPart)
+	return c.destroyParts(job, oldParts...)
 }
 
-// lastOldRound returns the last round that the old files record, or 0.
-func (c *StrategyState) lastOldRound(job string) (round uint64, _ error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, p := range []statePart{oldPersonalPart, oldErasablePart} {
-		previous, err := c.read(p.previousFile(job))
-		if err != nil {
-			return 0, err
-		}
-		if len(previous) >= 8 {
-			round = max(round, binary.LittleEndian.Uint64(previous))
-		}
+func splitOld(personal, erasable []byte, tensorBytes int, erased bool) splitState {
+	if len(personal) < tensorBytes { // without the tensors, a trainer would take the state for them
+		return splitState{tensors: personal}
 	}
-	return round, nil
+	s := splitState{tensors: personal[:tensorBytes]}
+	if !erased || len(personal) == tensorBytes {
+		s.state = slices.Concat(personal[tensorBytes:], erasable)
+	}
+	return s
 }
 
-func (c *StrategyState) loadOld(
-	job string, round uint64, tensorBytes int, erased bool, keys tableKeys,
-) (splitState, error) {
+// oldContent is a part's content before and after the last round that it records.
+type oldContent struct {
+	round         uint64 // 0 if it records none
+	before, after []byte
+}
+
+func (o oldContent) startOf(round uint64) []byte {
+	if round > 0 && round == o.round {
+		return o.before
+	}
+	return o.after
+}
+
+func (c *StrategyState) loadOld(p statePart, job string, keys tableKeys) (oldContent, error) {
+	previous, previousErr := c.readOld(p.previousFile(job), keys)
+	after, afterErr := c.readOld(p.file(job), keys)
+	o := oldContent{after: after}
+	if len(previous) >= 8 {
+		o.round = binary.LittleEndian.Uint64(previous)
+		o.before = previous[8:]
+	}
+	return o, errors.Join(previousErr, afterErr)
+}
+
+// readOld returns the content of an old file, whether or not sealOld has reached it.
+func (c *StrategyState) readOld(name string, keys tableKeys) ([]byte, error) {
 	c.mu.Lock()
-	personal, personalErr := c.loadPart(oldPersonalPart, job, round)
-	erasable, erasableErr := c.loadPart(oldErasablePart, job, round)
+	plain, plainErr := c.read(name)
+	sealed, sealedErr := c.read(sealedOld + name)
 	c.mu.Unlock() // a table's key may wait for an import
-	erasable, openErr := keys.open(erasable)
-	split := min(tensorBytes, len(personal))
-	s := splitState{tensors: personal[:split]}
-	if !erased || split == len(personal) {
-		s.state = slices.Concat(personal[split:], erasable)
+	if err := errors.Join(plainErr, sealedErr); err != nil || plain != nil {
+		return plain, err
 	}
-	return s, errors.Join(personalErr, erasableErr, openErr)
+	return keys.open(sealed)
 }
 
 func (c *StrategyState) hasPart(job string, parts ...statePart) bool {

@@ -63,6 +63,8 @@ func (u upgraded) ok(err error) {
 
 func (u upgraded) migrate() { u.ok(u.MigrateStates(slices.Values([]*model.Model{u.model}))) }
 
+func (u upgraded) startWithoutRelease() { u.ok(u.MigrateStates(slices.Values([]*model.Model{}))) }
+
 // want checks from what a repeated round 2 and round 3 start, and that no file shows the rows
 // without the table's key.
 func (u upgraded) want(second, third string) {
@@ -105,24 +107,34 @@ func TestStateOfVersion6EndsWithItsRows(t *testing.T) {
 
 // The node has no release of the job, as after another job has replaced its model.
 func TestStateOfVersion6WithoutAModelEndsWithItsRows(t *testing.T) {
-	for deleted, want := range map[bool][2]string{
-		false: {"AAAArows 1", "BBBBrows 2"},
-		true:  {"AAAA", "BBBB"},
-	} {
-		u := newUpgraded(t, false)
-		other := *u.model.Schema
-		other.Name = "other"
-		fedtest.Must(u.Tables.SetSchema(other.Name, &other))
-		for range 2 {
-			u.ok(u.MigrateStates(slices.Values([]*model.Model{})))
+	for _, flower := range []bool{true, false} {
+		for deleted, want := range map[bool][2]string{false: {"AAAArows 1", "BBBBrows 2"}, true: {}} {
+			u := newUpgraded(t, flower)
+			other := *u.model.Schema
+			other.Name = "other"
+			fedtest.Must(u.Tables.SetSchema(other.Name, &other))
+			for range 2 {
+				u.startWithoutRelease()
+			}
+			u.want("", "")
+			if u.StrategyState.hasPart("job", oldPersonalPart, oldErasablePart) {
+				t.Error("version 6 would read a sealed file")
+			}
+			storetest.Import(t, u.table, store.Train, nodetest.CSV(20))
+			if deleted {
+				fedtest.Must(u.table.Delete(u.table.List()[0].ID))
+			}
+			u.migrate()
+			u.want(want[0], want[1])
 		}
-		u.want("", "")
-		if deleted {
-			fedtest.Must(u.table.Delete(u.table.List()[0].ID))
-		}
-		u.migrate()
-		u.want(want[0], want[1])
 	}
+}
+
+func TestAStateOfVersion6IsNeverTakenForTensors(t *testing.T) {
+	u := newUpgraded(t, false)
+	u.ok(u.StrategyState.destroyParts("job", oldPersonalPart))
+	u.migrate()
+	u.want("", "")
 }
 
 func TestMigrationDropsAStateThatEarlierErasuresMissed(t *testing.T) {
@@ -139,7 +151,9 @@ func TestMigrationDropsAStateThatEarlierErasuresMissed(t *testing.T) {
 
 func TestErasureDestroysStateOfVersion6WithoutAModel(t *testing.T) {
 	u := newUpgraded(t, true)
+	u.startWithoutRelease()
 	fedtest.Must(u.StrategyState.DropTaskState())
+	u.migrate()
 	u.want("", "")
 }
 

@@ -105,8 +105,8 @@ func (c *StrategyState) writePart(
 
 // DestroyPersonal overwrites and removes everything that the trainer keeps for a job.
 func (w *Trainer) DestroyPersonal(job string) error {
-	return w.StrategyState.destroyParts(job, oldErasablePart, oldPersonalPart, erasablePart,
-		personalPart)
+	return errors.Join(w.StrategyState.destroyParts(job, oldParts...),
+		w.StrategyState.destroyParts(job, erasablePart, personalPart))
 }
 
 func (c *StrategyState) destroyParts(job string, parts ...statePart) (err error) {
