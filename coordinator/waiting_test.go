@@ -29,12 +29,13 @@ func TestQueuedJobSaysWhatItWaitsFor(t *testing.T) {
 			t.Fatal(err)
 		}
 		const none = "waits for nodes: 0 of the 2 eligible nodes are present; " +
-			"the minimum cohort is 50"
+			"the minimum cohort is 50; offline: a, b"
 		if j, err := watch.Recv(); err != nil || j.State != state.JobQueued || j.Reason != none {
 			t.Errorf("watched: %v, %v", j, err)
 		}
 		n.look("c1")
-		const one = "waits for nodes: 1 of the 2 eligible nodes are present; the minimum cohort is 50"
+		const one = "waits for nodes: 1 of the 2 eligible nodes are present; " +
+			"the minimum cohort is 50; offline: b"
 		if j, err := watch.Recv(); err != nil || j.Reason != one {
 			t.Errorf("watched: %v, %v", j, err)
 		}

@@ -92,6 +92,8 @@ type availability struct {
 	// `preparing` counts the online nodes that cannot participate yet, because they are still
 	// fetching a text encoder or encoding their texts. These nodes are also counted in `leftOut`.
 	preparing int
+	// `absent` lists the eligible nodes that are offline, and neither busy nor resting.
+	absent []string
 
 	// These sets name the other jobs that have reserved the nodes' budgets or are keeping the nodes
 	// busy.
@@ -128,6 +130,8 @@ func countAvailability(
 				a.busyElsewhere++
 			} else if one.Resting {
 				a.resting++
+			} else {
+				a.absent = append(a.absent, name)
 			}
 			continue
 		}
@@ -158,6 +162,14 @@ func (a *availability) working() string {
 		text += fmt.Sprintf(", still working on an earlier round: %d", a.late)
 	}
 	return text
+}
+
+// offline returns a suffix that names the absent nodes, if there are any.
+func (a *availability) offline() string {
+	if len(a.absent) == 0 {
+		return ""
+	}
+	return "; offline: " + firstNames(a.absent)
 }
 
 func joinNames(names map[string]bool) string {
@@ -253,19 +265,20 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		lack = fmt.Sprintf("%s; too few fixed sets are complete, so further rounds could not be "+
 			"evaluated; %s", firstNames(j.Missing(able)), membershipOf(s, j, able).Fix())
 	case a.present < minCohort:
-		lack = fmt.Sprintf("%s%s; the minimum cohort is %d", there, a.working(), minCohort)
+		lack = fmt.Sprintf("%s%s; the minimum cohort is %d%s", there, a.working(), minCohort,
+			a.offline())
 	case a.free < minCohort && a.reserved > 0:
 		return reasons.New(reasons.AwaitsBudget, there, a.free, joinNames(a.reservingJobs),
 			a.reserved, minCohort)
 	case a.free < minCohort:
-		lack = fmt.Sprintf("%s%s, nodes with budget left: %d; the minimum cohort is %d", there,
-			a.working(), a.free, minCohort)
+		lack = fmt.Sprintf("%s%s, nodes with budget left: %d; the minimum cohort is %d%s", there,
+			a.working(), a.free, minCohort, a.offline())
 	case a.present < want && spec.Goal == 0:
-		lack = fmt.Sprintf("%s%s; the round needs %d of the %d nodes seen recently", there, a.working(),
-			want, a.seen)
+		lack = fmt.Sprintf("%s%s; the round needs %d of the %d nodes seen recently%s", there, a.working(),
+			want, a.seen, a.offline())
 	case a.present < want:
 		return reasons.New(reasons.AwaitsGoal, time.Duration(spec.WaitMs)*time.Millisecond,
-			there+a.working(), want)
+			there+a.working()+a.offline(), want)
 	default:
 		return nil
 	}

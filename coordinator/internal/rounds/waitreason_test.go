@@ -60,20 +60,21 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 		{"spent, and the others are away", spec(1, 2, 0), other(statistics, state.PhaseClosed),
 			state.Node{Spent: 1}, state.Node{}, "ac",
 			"waits for nodes: 2 of the 3 eligible nodes are present, nodes with budget left: 1; " +
-				"the minimum cohort is 2"},
+				"the minimum cohort is 2; offline: b"},
 		{"at work", spec(0, 2, 0), other(train, state.PhaseOpen), state.Node{}, state.Node{}, "c",
 			"waits for nodes: 1 of the 3 eligible nodes are present, busy with other: 2; the " +
 				"minimum cohort is 2"},
 		{"at work, one has done its part", spec(0, 2, 0), other(statistics, state.PhaseOpen, "a"),
 			state.Node{}, state.Node{}, "c",
 			"waits for nodes: 1 of the 3 eligible nodes are present, busy with other: 1; the " +
-				"minimum cohort is 2"},
+				"minimum cohort is 2; offline: a"},
 		{"at work, and the goal is not reached", spec(0, 1, 2), other(train, state.PhaseOpen),
 			state.Node{}, state.Node{}, "c",
 			"waits up to 20s for more nodes: 1 of the 3 eligible nodes are present, busy with " +
 				"other: 2; the goal is 2"},
 		{"the work is done", spec(0, 2, 0), other(train, state.PhaseCut), state.Node{}, state.Node{}, "c",
-			"waits for nodes: 1 of the 3 eligible nodes are present; the minimum cohort is 2"},
+			"waits for nodes: 1 of the 3 eligible nodes are present; the minimum cohort is 2; " +
+				"offline: a, b"},
 	} {
 		j := mine(c.spec)
 		s := &state.State{
