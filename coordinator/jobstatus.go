@@ -255,7 +255,8 @@ func (c *Coordinator) statuses(
 			all := c.rounds.Survey(ctx, s, j, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
-			notes := append(rounds.WithoutSet(s, j, all, status.LeftOut), rounds.WhyUnplanned(s, j)...)
+			notes := slices.Concat(rounds.WithoutSet(s, j, all, status.LeftOut), rounds.WhyUnplanned(s, j),
+				rounds.WithoutLoss(s, j, all))
 			status.Notes = append(status.Notes, advice.Offer(&status.Offers, notes...)...)
 			why = reasonpb.Of(status)
 			if rounds.WaitsForNodes(j) {

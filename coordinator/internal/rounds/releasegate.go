@@ -85,6 +85,9 @@ func (rs *Rounds) passGate(
 	case evaluated && !p.Declared.Synthetic:
 		why = cmp.Or(releasegate.Check(p.Task, own, &served),
 			whyNotOnRecentRows(s.Jobs[cmd.Job], r.Release))
+		if task.Primary(p.Task, own.Values) > 0 {
+			why = rs.explainMissingLoss(ctx, s, s.Jobs[cmd.Job], r.Version, why)
+		}
 	case r.incomparable != "":
 		why = reasons.New(reasons.NotCompared, r.Version, r.incomparable)
 	default:
