@@ -149,6 +149,7 @@ func (w *Monitor) driftOf(h history, column string) (d alerts.Drift, details []s
 func (w *Monitor) degradations(h history, periods []Period) []livequality.Degradation {
 	m := &choirv1.ModelCondition{Metric: h.Metric}
 	var sum livequality.Score
+	periods = scoredAlike(periods)
 	for i, p := range periods {
 		if p.models().personal {
 			p.Shared = p.Personal

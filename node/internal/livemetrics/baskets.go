@@ -24,13 +24,18 @@ type basketTotals struct {
 	Count int64   `json:"count"`
 	Hits  int64   `json:"hits"` // baskets with a recommended item
 	Sums  []int64 `json:"sums"` // never modified
+	// AsServed is true if no basket was predicted from its own import. Version 6 did that, so its
+	// scores are higher. It is false for events.
+	AsServed bool `json:"as_served,omitempty"`
 }
 
 // IsZero lets JSON omit the totals of other models.
 func (t basketTotals) IsZero() bool { return t.Count == 0 }
 
 func (t basketTotals) plus(o basketTotals) basketTotals {
-	t.Count, t.Hits = t.Count+o.Count, t.Hits+o.Hits
+	t.Count += o.Count
+	t.Hits += o.Hits
+	t.AsServed = t.AsServed || o.AsServed
 	sums := make([]int64, max(len(t.Sums), len(o.Sums)))
 	copy(sums, t.Sums)
 	for i, sum := range o.Sums {
@@ -41,6 +46,25 @@ func (t basketTotals) plus(o basketTotals) basketTotals {
 }
 
 func (t basketTotals) metrics() *metricfmt.Baskets { return metricfmt.BasketsOf(t.Count, t.Sums) }
+
+func isAsServed(p Period) bool { return p.Baskets.AsServed }
+
+// scoredAlike omits the basket scores of version 6 if there are newer ones, which would otherwise
+// look like a drop.
+func scoredAlike(periods []Period) []Period {
+	if !slices.ContainsFunc(periods, isAsServed) {
+		return periods
+	}
+	return slices.DeleteFunc(slices.Clone(periods), func(p Period) bool { return !isAsServed(p) })
+}
+
+// restartPoints does the same for the scores that the coordinators compare.
+func (h *history) restartPoints(next Period) {
+	if isAsServed(next) && !h.Log.InUse && !slices.ContainsFunc(h.Periods, isAsServed) {
+		h.Points = nil
+		h.Pending = point{}
+	}
+}
 
 // claimLog reserves the memory to evaluate a model on its log, if it has one. A large log thus
 // takes turns with rounds. It must not wait, because a caller of Flush holds a reservation.
@@ -76,11 +100,13 @@ func (g *scorer) measureBaskets(
 	served.Tune()
 	outcomes := served.TestRecent(maxBaskets)
 	sum := basket.Sum(outcomes)
-	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct, Sums: sum.Sums}
+	events := g.release.Schema.Problem() == schemas.Events
+	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct, Sums: sum.Sums,
+		AsServed: !events && sum.Examples > 0}
 	if m := p.Baskets.metrics(); m != nil {
 		p.Shared = livequality.ScoreOf(g.Task, &sum).WithBaselines(m.All.Popularity, *m.All.Own())
 	}
-	if g.release.Schema.Problem() == schemas.Events { // the events of one visitor are not independent
+	if events { // the events of one visitor are not independent
 		p.Shared = p.Shared.InGroups(countVisitors(outcomes))
 	}
 	return p, from.Err()

@@ -394,6 +394,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		}
 		// Record that the scores cover rows only up to the last stored row, even if day d is over.
 		// A running import may still add rows for that day, and those rows must be evaluated later.
+		h.restartPoints(p)
 		h.open = &p
 		h.openEnd = slices.MinFunc([]examples.Mark{last, examples.EndOf(d.Add(day))},
 			examples.Mark.Compare)
