@@ -101,9 +101,11 @@ func (b *batcher) read(
 	ctx context.Context, file io.ReadSeeker, size int64, kind readers.Format, how readers.CSV,
 ) (validate.Skipped, error) {
 	defer close(b.batches)
-	b.done, b.meter = ctx.Done(), cli.NewMeter(b.t.Err, "reading "+b.name)
+	b.done = ctx.Done()
+	b.meter = cli.NewMeter(b.t.Err, "reading "+b.name)
 	defer b.meter.Finish()
-	head, from := readHead(b.path), file
+	head := readHead(b.path)
+	from := file
 	// Workbooks and Parquet files are not read sequentially, so show progress in rows.
 	b.countsRows = size == 0 || bytes.HasPrefix(head, []byte("PK")) ||
 		bytes.HasPrefix(head, []byte("PAR1"))

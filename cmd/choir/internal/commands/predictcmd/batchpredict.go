@@ -331,8 +331,10 @@ func (o *predictionWriter) write(ctx context.Context, b batch) error {
 		o.format = predictionfile.New(b.layout, o.asJSON, s.LabelColumn().Categories, []string{s.Label})
 	}
 	o.pending = o.format.Append(o.pending, b.layout, b.rows, o.withoutRefused(b, a))
-	o.last, o.predictions = batch{layout: b.layout}, a
-	o.pendingRows, o.unknownOwners = o.pendingRows+len(b.rows), o.unknownOwners+a.Strangers
+	o.last = batch{layout: b.layout}
+	o.predictions = a
+	o.pendingRows += len(b.rows)
+	o.unknownOwners += a.Strangers
 	o.truncatedTexts += a.Cut
 	o.notes = mergeNotes(o.notes, a.Notes)
 	o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
