@@ -240,6 +240,9 @@ func (l *Log) visitFor(row schemas.Row, time float64) int32 {
 	return id
 }
 
+// isOf reports whether the visit is that of a customer, who may be NaN.
+func (v *visit) isOf(customer float64) bool { return v.signedIn && v.visitor == customer }
+
 // isOfAnother reports whether the visit has a different customer than the given one, if there is one.
 func (v *visit) isOfAnother(customer float64) bool {
 	return v.signedIn && !math.IsNaN(customer) && v.visitor != customer

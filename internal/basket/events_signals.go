@@ -17,7 +17,8 @@ const (
 	nearEarlier
 	twoSteps // the neighbours of the last item's neighbours, for items with few pairs
 	sharedPopular
-	// These reveal the node's other visits, and need Options.Local.
+	// These read the node's other visits, and need Options.Local. All but popularity link a visitor's
+	// events, so they also need dropUnsupported.
 	ownAfterLast
 	ownNearLast
 	ownNearEarlier
@@ -56,6 +57,7 @@ type vote struct {
 	item   int32
 	signal signal
 	score  float32
+	visit  int32 // the other visit that the vote was read from, or noVisit
 }
 
 // eventSignals extends the signals of baskets. There, the items of the visit are the owned ones, and
@@ -68,8 +70,8 @@ type eventSignals struct {
 
 	readBy []uint32 // by visit: the last pass that read it
 	pass   uint32
-	read   []mentioned       // of one pass
-	chosen map[int32]support // of the results of one term or word
+	read   []mentioned // of one pass
+	voters supports    // of one signal in one pass
 }
 
 // set computes the signals of a situation. It must follow signals.begin.
@@ -91,7 +93,11 @@ func (s *eventSignals) set(t situation, local bool) {
 }
 
 func (s *eventSignals) add(item int32, g signal, score float32) {
-	s.votes = append(s.votes, vote{item, g, score})
+	s.addFrom(noVisit, item, g, score)
+}
+
+func (s *eventSignals) addFrom(visit, item int32, g signal, score float32) {
+	s.votes = append(s.votes, vote{item, g, score, visit})
 }
 
 // voteOwnItems also sets s.owned, newest first, and their `own` to the reciprocal of their age.
@@ -189,7 +195,7 @@ func (s *eventSignals) voteTwoSteps(item int32) {
 func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight float32) {
 	from := len(s.votes)
 	has := func(e event) bool { return e.item == item }
-	s.eachMention(s.log.byItem.Of(item), visits, has, func(_ int32, events []event, at int) {
+	s.eachMention(s.log.byItem.Of(item), visits, has, func(visit int32, events []event, at int) {
 		for _, step := range [...]int{-1, 1} {
 			d, previous := float32(0), item
 			// The bound on events stops the search in a long run of one item.
@@ -203,15 +209,17 @@ func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight 
 				if other == item {
 					continue
 				}
-				s.add(other, near, 1)
+				s.addFrom(visit, other, near, 1)
 				if near == ownNearLast && step > 0 {
-					s.add(other, ownAfterLast, 1/(d*d))
+					s.addFrom(visit, other, ownAfterLast, 1/(d*d))
 				}
 			}
 		}
 	})
+	s.dropUnsupported(from, near)
 	s.scale(from, near, weight, pairShrinkage)
 	if near == ownNearLast {
+		s.dropUnsupported(from, ownAfterLast)
 		s.scale(from, ownAfterLast, weight, 1)
 	}
 }
@@ -248,11 +256,10 @@ func (s *eventSignals) voteSearch() {
 	}
 }
 
-// voteChoices votes for the items that at least MinCustomers visitors chose after a term or word. It
-// reports whether there are any.
+// voteChoices votes for the items that visitors chose after a term or word. It reports whether
+// there are any.
 func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 	from := len(s.votes)
-	clear(s.chosen)
 	has := func(e event) bool { return e.isSearch() && s.log.terms.has(-e.item, key) }
 	all := s.log.ofWord(key)
 	s.eachMention(all, maxVisitsOfLast, has, func(visit int32, events []event, at int) {
@@ -260,17 +267,35 @@ func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 			if e.isSearch() {
 				return
 			}
-			s.add(e.item, g, 1/float32(rank+1))
-			visitors := s.chosen[e.item]
-			visitors.add(s.log.visits[visit].visitor, 1)
-			s.chosen[e.item] = visitors
+			s.addFrom(visit, e.item, g, 1/float32(rank+1))
 		}
 	})
-	kept := slices.DeleteFunc(s.votes[from:],
-		func(v vote) bool { return !s.chosen[v.item].suffices() })
-	s.votes = s.votes[:from+len(kept)]
+	s.dropUnsupported(from, g)
 	s.scale(from, g, weight, 1)
-	return len(kept) > 0
+	return len(s.votes) > from
+}
+
+// dropUnsupported removes a signal's votes, from a position on, for the items that fewer than
+// MinCustomers other visitors support. It must precede scale, whose total would reveal them.
+//
+// The customer's own votes reveal nothing, so they stay. They give no support, because the customer
+// could subtract them.
+func (s *eventSignals) dropUnsupported(from int, g signal) {
+	visits := s.log.visits
+	needsSupport := func(v vote) bool { return v.signal == g && !visits[v.visit].isOf(s.customer) }
+	asker := s.customer
+	if s.visit != noVisit { // its customer may have signed in before s.past
+		asker = visits[s.visit].visitor
+	}
+	s.voters.reset(s.items.Len())
+	for _, v := range s.votes[from:] {
+		if needsSupport(v) && !visits[v.visit].isOf(asker) {
+			s.voters.of(v.item).add(visits[v.visit].visitor, 1)
+		}
+	}
+	kept := slices.DeleteFunc(s.votes[from:],
+		func(v vote) bool { return needsSupport(v) && !s.voters.of(v.item).suffices() })
+	s.votes = s.votes[:from+len(kept)]
 }
 
 // known returns the mentions that precede the situation.

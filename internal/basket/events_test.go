@@ -311,15 +311,16 @@ func TestWordsBringUpWhatVisitorsChoseAndStayOnTheNode(t *testing.T) {
 }
 
 func TestOwnPairsNeedPersonalisation(t *testing.T) {
-	l := eventsOf(eventSchema(t, 200), views(1, 10, 150), browse(1, 2, 100))
+	l := eventsOf(eventSchema(t, 200), browse(1, 2, 100))
 	r := tuned(Fit(l), l)
+	store(r, slices.Concat(views(201, 10, 150), views(202, 10, 150), views(203, 10, 150))...)
 	q := Query{Customer: math.NaN(), With: []int32{10}, K: 10}
 	if items, _ := r.Recommend(q); !slices.Contains(items, 150) {
 		t.Errorf("the node's own pair is missing in %v", items)
 	}
 	q.SharedOnly = true
 	if items, _ := r.Recommend(q); slices.Contains(items, 150) {
-		t.Errorf("the shared prediction %v reveals a single visit", items)
+		t.Errorf("the shared prediction %v reveals the node's visits", items)
 	}
 }
 

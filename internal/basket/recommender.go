@@ -44,7 +44,7 @@ func NewRecommender(m Model, l *Log, o Options) *Recommender {
 		signals: signals{items: l.Items, customerScale: inverse(m.allCustomers())},
 		served:  &shelves{model: m, assortment: newAssortment(l.Items, nil), recent: &l.recent}}
 	if l.events != nil {
-		r.events = &eventSignals{signals: &r.signals, log: l.events, chosen: map[int32]support{}}
+		r.events = &eventSignals{signals: &r.signals, log: l.events}
 		r.fitted = chooseForEvents(nil, -1, false, true)
 	}
 	return r

@@ -98,3 +98,119 @@ func TestSearchResultNeedsThreeVisitors(t *testing.T) {
 		}
 	}
 }
+
+// visitBy is like views for a customer, who is a guest if 0. An item of 0 is a search for "gout".
+func visitBy(customer, session float64, items ...float64) []action {
+	actions := views(session, items...)
+	for i := range actions {
+		actions[i].customer = customer
+		if actions[i].item == 0 {
+			actions[i].term = "gout"
+		}
+	}
+	return actions
+}
+
+// Each case adds visits to two logs. In the second, each event has a visit of its own, so the logs
+// have the same popularity, and differ only in what links the items.
+func TestLinksNeedThreeOtherVisitors(t *testing.T) {
+	const asker, a, b, search = 9, 10, 150, 0
+	s := eventSchema(t, 200)
+	background := browse(1, 1, 30)
+	m := Fit(eventsOf(s, background))
+	for name, c := range map[string]struct {
+		customers []float64 // each has one visit
+		shown     bool
+	}{
+		"one guest":                 {[]float64{0}, false},
+		"two guests":                {[]float64{0, 0}, false},
+		"three guests":              {[]float64{0, 0, 0}, true},
+		"a regular and a guest":     {[]float64{7, 0, 7, 7}, false},
+		"two customers and a guest": {[]float64{7, 0, 7, 8}, true},
+	} {
+		for _, link := range []struct {
+			visit []float64
+			query Query
+		}{
+			{[]float64{a, b}, Query{With: []int32{a}}},
+			{[]float64{b, a}, Query{With: []int32{a}}},
+			{[]float64{a, b}, Query{With: []int32{a, 90}}},
+			{[]float64{search, b}, Query{Words: wordsOf("gout")}},
+		} {
+			// The asker's own visit must not complete the threshold.
+			for _, askerToo := range []bool{false, true} {
+				var linked, apart []action
+				for i, customer := range c.customers {
+					visit := visitBy(customer, float64(100+i), link.visit...)
+					linked = append(linked, visit...)
+					visit[1].session += 100
+					apart = append(apart, visit...)
+				}
+				own := visitBy(asker, 301, 60)
+				if askerToo {
+					own = append(own, visitBy(asker, 300, link.visit...)...)
+				}
+				q := link.query
+				q.Customer, q.K = asker, 200
+				recommend := func(others []action) ([]int32, []float64) {
+					return NewRecommender(m, eventsOf(s, background, others, own), allowAll).Recommend(q)
+				}
+				items, shares := recommend(linked)
+				plainItems, plainShares := recommend(apart)
+				same := slices.Equal(items, plainItems) && slices.Equal(shares, plainShares)
+				if same == c.shown {
+					t.Errorf("%s, %+v, asker too: %t; shown: %t", name, link, askerToo, !same)
+				}
+			}
+		}
+	}
+}
+
+// votesFor returns the signals that vote for an item in a request.
+func votesFor(r *Recommender, q Query, item int32) (signals []signal) {
+	q.K = 1
+	r.Recommend(q)
+	for _, v := range r.events.votes {
+		if v.item == item && v.signal.isLocal() {
+			signals = append(signals, v.signal)
+		}
+	}
+	slices.Sort(signals)
+	return slices.Compact(signals)
+}
+
+func TestDirectionOfAPairNeedsThreeVisitors(t *testing.T) {
+	l := eventsOf(eventSchema(t, 200), views(1, 150, 10), views(2, 10, 150), views(3, 10, 150))
+	r := NewRecommender(Fit(l), l, allowAll)
+	q := Query{Customer: math.NaN(), With: []int32{10}}
+	if got := votesFor(r, q, 150); !slices.Equal(got, []signal{ownNearLast}) {
+		t.Errorf("with two visitors in this direction, the signals are %v", got)
+	}
+	store(r, views(4, 10, 150)...)
+	if got := votesFor(r, q, 150); !slices.Equal(got, []signal{ownAfterLast, ownNearLast}) {
+		t.Errorf("with three, the signals are %v", got)
+	}
+}
+
+func TestCustomersOwnLinksNeedNoThreshold(t *testing.T) {
+	l := eventsOf(eventSchema(t, 200), visitBy(7, 1, 0, 10, 150), visitBy(7, 2, 60), views(8, 10, 160))
+	r := NewRecommender(Fit(l), l, allowAll)
+	q := Query{Customer: 7, With: []int32{10}, Words: wordsOf("gout")}
+	want := []signal{ownAfterLast, ownNearLast, termChoice, wordChoice}
+	if got := votesFor(r, q, 150); !slices.Equal(got, want) {
+		t.Errorf("the customer's own visit gives the signals %v", got)
+	}
+	q.Customer = 8
+	if got := votesFor(r, q, 160); got != nil {
+		t.Errorf("a guest whose session equals the customer's id gives the signals %v", got)
+	}
+}
+
+func TestCustomerGivesNoSupportLongAfterSigningIn(t *testing.T) {
+	long := views(4, slices.Repeat([]float64{10}, maxPast+1)...)
+	long[0].customer = 7
+	l := eventsOf(eventSchema(t, 200), visitBy(7, 1, 10, 150), views(2, 10, 150), views(3, 10, 150), long)
+	if got := votesFor(NewRecommender(Fit(l), l, allowAll), bySession(4), 150); got != nil {
+		t.Errorf("two other visitors give the signals %v", got)
+	}
+}
