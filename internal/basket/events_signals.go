@@ -282,20 +282,26 @@ func (s *eventSignals) voteChoices(key float64, g signal, weight float32) bool {
 // could subtract them.
 func (s *eventSignals) dropUnsupported(from int, g signal) {
 	visits := s.log.visits
-	needsSupport := func(v vote) bool { return v.signal == g && !visits[v.visit].isOf(s.customer) }
 	asker := s.customer
 	if s.visit != noVisit { // its customer may have signed in before s.past
 		asker = visits[s.visit].visitor
 	}
 	s.voters.reset(s.items.Len())
-	for _, v := range s.votes[from:] {
-		if needsSupport(v) && !visits[v.visit].isOf(asker) {
-			s.voters.of(v.item).add(visits[v.visit].visitor, 1)
+	supported := s.voters.suffices
+	votes := s.votes[from:]
+	for i := range votes {
+		if v := &votes[i]; !supported[v.item] && v.signal == g && !visits[v.visit].isOf(asker) {
+			s.voters.add(v.item, visits[v.visit].visitor)
 		}
 	}
-	kept := slices.DeleteFunc(s.votes[from:],
-		func(v vote) bool { return needsSupport(v) && !s.voters.of(v.item).suffices() })
-	s.votes = s.votes[:from+len(kept)]
+	kept := 0
+	for i := range votes {
+		if v := &votes[i]; supported[v.item] || v.signal != g || visits[v.visit].isOf(s.customer) {
+			votes[kept] = *v
+			kept++
+		}
+	}
+	s.votes = s.votes[:from+kept]
 }
 
 // known returns the mentions that precede the situation.

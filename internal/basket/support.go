@@ -27,32 +27,36 @@ func (s support) suffices() bool {
 	return m[0]*(m[2]*m[4]-m[3]*m[3])-m[1]*(m[1]*m[4]-m[2]*m[3])+m[2]*(m[1]*m[3]-m[2]*m[2]) != 0
 }
 
-// supports holds the support of a few items of a log. A request counts thousands of votes, for which
-// a map would be too slow.
+// supports finds which of a few items have MinCustomers visitors. A request counts thousands of
+// votes, for which a map would be too slow.
 type supports struct {
-	items []int32
-	list  []support // for each of `items`
-	at    []int32   // by item: its position in `items` plus one
+	suffices []bool  // by item
+	at       []int32 // by item: its position in `items` plus one
+	items    []int32
+	list     []support // for each of `items`
 }
 
 // reset removes all items, and prepares for a log with the given Items.Len.
 func (s *supports) reset(items int) {
 	for _, item := range s.items {
+		s.suffices[item] = false
 		s.at[item] = 0
 	}
 	s.items = s.items[:0]
 	s.list = s.list[:0]
+	s.suffices = lengthen(s.suffices, items)
 	s.at = lengthen(s.at, items)
 }
 
-// of returns an item's support. The pointer is valid until the next call.
-func (s *supports) of(item int32) *support {
+func (s *supports) add(item int32, visitor float64) {
 	if s.at[item] == 0 {
 		s.items = append(s.items, item)
 		s.list = append(s.list, support{})
 		s.at[item] = int32(len(s.items))
 	}
-	return &s.list[s.at[item]-1]
+	visitors := &s.list[s.at[item]-1]
+	visitors.add(visitor, 1)
+	s.suffices[item] = visitors.suffices()
 }
 
 // countVisitor adds a visitor's item to the support in p, unless the release lists the item.
