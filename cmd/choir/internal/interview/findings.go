@@ -68,12 +68,25 @@ func (v *interview) askCancelled() (flags []Flag, err error) {
 
 func (v *interview) askDelay() ([]Flag, error) {
 	f := v.finding("label-delay")
+	if t := v.current.Table; f == nil && mayHideOpenRows(t) && !v.Given("label-delay") {
+		f = &infer.Question{Flag: "label-delay", Column: t.Label, Proposal: []string{"0"},
+			Finding: "a no would count as final, even if it may still become a yes"}
+	}
 	if f == nil {
 		return nil, nil
 	}
 	answer, err := v.askAbout(f, question{free: true, proposal: f.Proposal,
 		text: "How long does it take until a row's outcome is final, such as 30d or 0?"})
 	return flagsFor(f.Flag, answer), err
+}
+
+// mayHideOpenRows reports whether dated rows have a yes/no label without a value for open rows. No
+// cell then shows which outcomes may still change.
+func mayHideOpenRows(t *columntable.Table) bool {
+	has := func(meaning columntable.Meaning) bool {
+		return slices.ContainsFunc(t.Values, func(v columntable.Value) bool { return v.Meaning == meaning })
+	}
+	return t != nil && t.Named(columntable.Time) != nil && has(columntable.No) && !has(columntable.Pending)
 }
 
 // askLateTime asks about a doubtful time column, such as one that open rows lack.

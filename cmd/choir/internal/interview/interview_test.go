@@ -104,3 +104,30 @@ func TestFindingsAreAskedWithTheirProposals(t *testing.T) {
 		}
 	}
 }
+
+func TestDelayIsAskedIfOpenRowsMayLookFinal(t *testing.T) {
+	dated := []columntable.Column{{Name: "at", Roles: []columntable.Role{columntable.Time}}}
+	no := columntable.Value{Meaning: columntable.No}
+	pending := columntable.Value{Meaning: columntable.Pending}
+	for name, c := range map[string]struct {
+		table columntable.Table
+		given bool
+		want  string
+	}{
+		"yes or no": {columntable.Table{Columns: dated, Values: []columntable.Value{no}}, false,
+			"choir --label-delay 30d"},
+		"given": {columntable.Table{Columns: dated, Values: []columntable.Value{no}}, true, "choir"},
+		"pending": {columntable.Table{Columns: dated, Values: []columntable.Value{no, pending}},
+			false, "choir"},
+		"undated": {columntable.Table{Values: []columntable.Value{no}}, false, "choir"},
+		"number":  {columntable.Table{Columns: dated}, false, "choir"},
+	} {
+		v := &interview{Config: Config{Out: io.Discard, Given: func(string) bool { return c.given }},
+			current: Draft{Table: &c.table},
+			prompt:  prompt{in: bufio.NewReader(strings.NewReader("30d\n")), out: io.Discard}}
+		flags, err := v.askDelay()
+		if got := Command(nil, flags); err != nil || got != c.want {
+			t.Errorf("%s: %s, %v", name, got, err)
+		}
+	}
+}
