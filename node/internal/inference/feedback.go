@@ -141,11 +141,13 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Warning: warning}, nil
 	}
 	for i, o := range outcomes {
-		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless || zoneless
+		outcomes[i].Undated = p.resent && p.undated[o.row]
+		outcomes[i].Zoneless = p.zoneless || zoneless
+		outcomes[i].Resent = p.resent
 		if !p.resent {
 			outcomes[i].Predicted = p.at.Unix()
 		}
-		// If the prediction's time is not known either, the store uses the time of arrival.
+		// If the prediction's time is not known either, the store needs a key.
 		for _, row := range o.Rows {
 			if !p.resent && schemas.FillTime(own, row, p.at.Unix()) {
 				outcomes[i].Undated = true

@@ -88,3 +88,35 @@ func TestFeedbackWithoutIDsIsDatedUnlessTimesAreCounters(t *testing.T) {
 		}
 	}
 }
+
+func TestUncachedFeedbackNeedsATime(t *testing.T) {
+	for _, delay := range []string{"", "30d"} {
+		s := answeringServer(t)
+		own := nodetest.Schema(t)
+		own.Columns = append(own.Columns, schemas.Column{Name: "at", Kind: schemas.Time})
+		own.LabelDelay = delay
+		if err := s.deps.Store.SetSchema(own); err != nil {
+			t.Fatal(err)
+		}
+		const inputs = `"inputs":[{"name":"age","datatype":"FP64","shape":[1],"data":[30]},
+			{"name":"income","datatype":"FP64","shape":[1],"data":[30]}`
+		start := time.Now()
+		id := predictionOf(t, s, "{"+inputs+"]}")
+		s.deps.Now = func() time.Time { return start.Add(2 * maxRecentAge) }
+		body := fmt.Sprintf(`{"prediction_id":%q,"outcome":true,%s`, id, inputs)
+		w := ask(s.handler(), "POST", feedbackPath, body+"]}", s.token.show)
+		if w.Code != 400 || !strings.Contains(w.Body.String(), "include the input at") {
+			t.Errorf("delay %q, without a time: %d %s", delay, w.Code, w.Body)
+		}
+		at := start.UTC().Format(time.RFC3339)
+		body += fmt.Sprintf(`,{"name":"at","datatype":"BYTES","shape":[1],"data":[%q]}]}`, at)
+		if w := ask(s.handler(), "POST", feedbackPath, body, s.token.show); w.Code != 200 {
+			t.Errorf("delay %q, with a time: %d %s", delay, w.Code, w.Body)
+		}
+		got, err := s.deps.Store.Import(t.Context(), strings.NewReader(
+			"age,income,colour,member,y,at\n30,30,,,true,"+at+"\n"), store.Source{Name: "export"})
+		if err != nil || got.Added != 0 {
+			t.Errorf("delay %q, the export: %s, %v", delay, got, err)
+		}
+	}
+}

@@ -36,8 +36,13 @@ type Outcome struct {
 	Zoneless bool
 	// Predicted is the Unix time of the prediction, or 0 if it is not known.
 	Predicted int64
+	// Resent is true if the client sent the inputs again. A row without ids then needs its own time.
+	Resent bool
 	// Aliases lists the further ids under which an erasure finds the row's owner.
 	Aliases records.Aliases
+
+	// needsTime is true if no export could find the row, because its time is not known.
+	needsTime bool
 }
 
 // Taken describes the changes made by QueueOutcomes.
@@ -200,6 +205,9 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 		}
 		given := o.Rows
 		known, err := storedFeedback(tx, o.ID, &plan.keys.rows)
+		if err == nil && o.needsTime && len(known) == 0 {
+			err = errNeedsTime(tx.Schema())
+		}
 		if err == nil {
 			o.Rows, err = plan.keys.others(&o, known, replace, &plan.Taken)
 		}

@@ -13,8 +13,9 @@ import (
 )
 
 // feedbackKeys prevents prediction feedback from adding a row that the table already has, with the
-// same key or as a line of the same order. The existing row may have come from a file or from
-// another prediction. Its label is treated as an outcome that was reported earlier.
+// same key, as a line of the same order, or as the same sale. The existing row may have come from a
+// file or, if it has a key, from another prediction. Its label is treated as an outcome that was
+// reported earlier.
 type feedbackKeys struct {
 	tx     *table.Tx
 	layout *records.Layout
@@ -62,7 +63,7 @@ func (f *feedbackKeys) close() {
 func (f *feedbackKeys) others(
 	o *Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
-	if !f.layout.Kind().HasID() {
+	if f.layout.Kind() < records.Day {
 		return o.Rows, nil
 	}
 	at := labelOf(f.tx.Schema())
@@ -148,11 +149,18 @@ func (f *feedbackKeys) elsewhere(
 // findRow locates the stored row that an outcome is for. If there is none, an outcome without a
 // customer takes that of its record.
 func (f *feedbackKeys) findRow(outcome *records.Line, known []feedbackRow) (rowRef, bool, error) {
+	eachLine := f.tx.View().EachLine
+	if f.layout.KindOf(outcome.Row) == records.Day {
+		if len(known) > 0 {
+			return 0, false, nil
+		}
+		eachLine = f.tx.View().EachExportedNear
+	}
 	// Rows that wait for their outcome go first, so that equal lines of an order each get one.
 	var lines [2][]records.Line
 	var refs [2][]rowRef
 	isOwn := false
-	err := f.tx.View().EachLine(f.layout, []schemas.Row{outcome.Row},
+	err := eachLine(f.layout, []schemas.Row{outcome.Row},
 		func(record records.Record, block *engine.Rows, i int) error {
 			m := &block.Meta[i]
 			stored := records.Line{Row: slices.Clone(block.Row(i)), Aliases: m.Aliases}
@@ -165,10 +173,10 @@ func (f *feedbackKeys) findRow(outcome *records.Line, known []feedbackRow) (rowR
 			case signs.Customer && record.Kind == records.Order,
 				signs.Contradict() && engine.OriginOf(m).Source() > records.DefaultSource:
 				return nil // another till's sale
-			case f.layout.LacksCustomer(outcome.Row):
+			case record.Kind.HasID() && f.layout.LacksCustomer(outcome.Row):
 				f.layout.TakeCustomer(outcome, stored)
 			}
-			if record.Kind == records.Order && feedback != (engine.FeedbackKey{}) {
+			if record.Kind != records.Key && feedback != (engine.FeedbackKey{}) {
 				return nil // the outcome for another line
 			}
 			rank := 1

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"choir.example/internal/data/records"
@@ -12,23 +13,40 @@ import (
 )
 
 // dateByPredictions gives a row with neither an id nor a time the time of its prediction, because
-// an export can find such a row only by its time. It does nothing if the times are counters.
+// an export can find such a row only by its time. If that is not known either, it sets
+// Outcome.needsTime. It does nothing if the times are counters.
 func dateByPredictions(tx *table.Tx, outcomes []Outcome) {
-	layout := records.NewLayout(tx.Schema())
-	if !layout.HasTime() {
+	s := tx.Schema()
+	layout := records.NewLayout(s)
+	if !layout.HasTime() || countsTime(tx) {
 		return
 	}
-	isTime := func(c schemas.Column) bool { return c.Kind == schemas.Time }
-	columns := tx.Schema().Columns
-	timeAt, _ := tx.Schema().Place(columns[slices.IndexFunc(columns, isTime)].Name)
-	for _, o := range outcomes {
+	timeAt, _ := s.Place(timeColumn(s))
+	// In these tables the row would get its time of arrival, and so leave the day of its order.
+	fillsTimes := s.LabelDelay != "" || s.History != nil
+	for i := range outcomes {
+		o := &outcomes[i]
 		for _, row := range o.Rows {
 			_, dated := layout.Time(row)
-			if o.Predicted > 0 && !dated && !layout.KindOf(row).HasID() && !countsTime(tx) {
+			switch kind := layout.KindOf(row); {
+			case dated, kind == records.Key, kind == records.Order && !fillsTimes:
+			case o.Predicted > 0:
 				row[timeAt] = float64(o.Predicted)
+			default:
+				o.needsTime = o.Resent
 			}
 		}
 	}
+}
+
+func timeColumn(s *schemas.Schema) string {
+	isTime := func(c schemas.Column) bool { return c.Kind == schemas.Time }
+	return s.Columns[slices.IndexFunc(s.Columns, isTime)].Name
+}
+
+func errNeedsTime(s *schemas.Schema) error {
+	return fmt.Errorf("the prediction is no longer cached, and its inputs have neither a key nor a "+
+		"time, so an export would store the row again; include the input %s", timeColumn(s))
 }
 
 // countsTime reports whether the first stored time is a counter, such as the number of a week.

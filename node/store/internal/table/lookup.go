@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 )
@@ -86,6 +87,53 @@ func (v View) EachLine(
 		}
 	}
 	return nil
+}
+
+// EachExportedNear is like EachLine for rows that have only a time. It calls `do` for the rows from
+// files whose time may be that of one of them.
+func (v View) EachExportedNear(
+	layout *records.Layout, rows []schemas.Row,
+	do func(record records.Record, block *engine.Rows, i int) error,
+) error {
+	imports := engine.ImportsByID(v.State.Imports)
+	var block engine.Rows
+	for _, row := range rows {
+		at, _ := layout.Time(row)
+		slack := 0. // for a counter
+		if series.IsDate(at) {
+			slack = records.Slack
+		}
+		for _, b := range v.State.Blocks {
+			own := imports[b.ImportID]
+			if own.Feedback || !b.Times().MayOverlap(at-slack, at+slack) || isOnlyPosted(b, own) {
+				continue
+			}
+			if err := v.Read(b, &block); err != nil {
+				return err
+			}
+			for i := range block.Len() {
+				m := &block.Meta[i]
+				other, dated := layout.Time(block.Row(i))
+				if !dated || math.Abs(other-at) > slack || m.Hidden&HiddenErased != 0 ||
+					engine.OriginOf(m).IsPosted(own) {
+					continue
+				}
+				if err := do(layout.Of(row), &block, i); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func isOnlyPosted(b *engine.Block, own *engine.ImportRecord) bool {
+	for origin := range b.Origins() {
+		if !origin.IsPosted(own) {
+			return false
+		}
+	}
+	return true
 }
 
 // placesOfKeys returns the blocks that the key index gives for the sorted records that have a key.
