@@ -39,8 +39,10 @@ type Note struct {
 	// Since is set only for an import that consists of many batches of rows. It is the Unix time at
 	// which the last batch with a confirmed jump in scale arrived.
 	Since int64 `json:"since,omitempty"`
-	// Clocks is set only for the time column of such an import.
-	Clocks Clocks `json:"clocks,omitempty"`
+	// Clocks is set only for the time column of such an import. It does not cover the rows that
+	// arrived before the Unix time ClocksSince, because version 6 kept no such record.
+	Clocks      Clocks `json:"clocks,omitempty"`
+	ClocksSince int64  `json:"clocks_since,omitempty"`
 }
 
 // Clocks is the set of the kinds of times that some rows had.
@@ -69,6 +71,9 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 		old.Void, old.Absent = old.Void || note.Void, old.Absent || note.Absent
 		old.FloatIDs = old.FloatIDs || note.FloatIDs
 		old.CommaIDs = old.CommaIDs || note.CommaIDs
+		if old.Clocks == 0 && note.Clocks != 0 {
+			old.ClocksSince = arrived
+		}
 		old.Clocks |= note.Clocks
 		old.Sign = max(old.Sign, note.Sign)
 		old.MixedIDs = old.MixedIDs || note.MixedIDs

@@ -144,12 +144,13 @@ func (r *Review) Confirms(stored reasons.Warning) bool {
 	return slices.ContainsFunc(r.confirmed, func(w Warning) bool { return w.ID() == stored })
 }
 
-// NoteClocks adds r.Clocks to the note of the time column, so that the table stores them.
+// NoteClocks adds r.Clocks to the note of the time column, so that the table stores them. Dates,
+// and times that are known to be in UTC, are noted as true times.
 func (r *Review) NoteClocks(s *schemas.Schema) {
 	for k := range s.Columns {
 		if c := &s.Columns[k]; c.Kind == schemas.Time {
 			note := r.Notes[c.Name]
-			note.Clocks = r.Clocks
+			note.Clocks = cmp.Or(r.Clocks, ZonedClock)
 			r.setNote(c.Name, note)
 		}
 	}

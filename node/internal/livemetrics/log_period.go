@@ -56,7 +56,9 @@ func (j *joinedLog) summarise() []loggedPeriod {
 	span := j.arrivalSpan(all)
 	for i, of := range j.periods {
 		p := &all[i]
-		p.source, p.Day, p.Release = of, of.Day, of.Release
+		p.source = of
+		p.Day = of.Day
+		p.Release = of.Release
 		// A new log has not yet shown how late its outcomes are.
 		p.setDays(now, latest(of.Day.Add(day), time.Unix(p.firstOutcome, 0).Add(span),
 			time.Unix(began, 0).Add(quietTime)))
@@ -79,7 +81,9 @@ func (p *loggedPeriod) add(o *outcome, class int) {
 	if p.Closed == 0 || at < p.firstOutcome {
 		p.firstOutcome = at
 	}
-	p.Closed, p.lastOutcome, p.sumOfArrivals = p.Closed+1, max(p.lastOutcome, at), p.sumOfArrivals+at
+	p.Closed++
+	p.lastOutcome = max(p.lastOutcome, at)
+	p.sumOfArrivals += at
 	p.closedByClass[class]++
 	p.Digest += (uint64(o.key) | 1) * (bits.ReverseBytes64(math.Float64bits(o.label)) + uint64(o.arrived))
 }

@@ -118,6 +118,8 @@ type ReadSettings struct {
 	// Zone is the zone in which times without an offset were read. It is empty if the file had none,
 	// or was imported before version 7.
 	Zone string `json:"zone,omitempty"`
+	// Clocks holds the kinds of times that the file had. It is 0 for a file from before version 7.
+	Clocks validate.Clocks `json:"clocks,omitempty"`
 }
 
 func (r *ImportRecord) slot() string  { return string(slotImport) + r.ID }

@@ -277,6 +277,7 @@ func (f *fileWriter) addToEarlier(ctx context.Context, p *planner) (*engine.Impo
 		r.ReadSettings = f.src.readSettings()
 	}
 	r.Zone = cmp.Or(r.Zone, f.src.readSettings().Zone)
+	r.Clocks = cmp.Or(r.Clocks, f.src.readSettings().Clocks)
 	if r.Lost > 0 && p.index == nil {
 		to.Now = r.Time.Unix()
 	}

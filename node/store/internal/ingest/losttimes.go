@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"choir.example/internal/data/series"
-	"choir.example/internal/data/validate"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -30,11 +29,8 @@ func (p *planner) checkLostTimes(ctx context.Context) (err error) {
 	if err != nil || !timed {
 		return err
 	}
-	_, err = new(validate.Review).Decide(p.src.Name, []validate.Warning{{Kind: validate.Dates,
-		Level:   validate.Likely,
-		Message: "the times have no time of day, unlike those of earlier files",
-		Hint:    "export them with their time of day; a spreadsheet may have dropped it"}}, false)
-	return err
+	return p.rejectTimes("the times have no time of day, unlike those of earlier files",
+		"export them with their time of day; a spreadsheet may have dropped it")
 }
 
 // hasOnlyDates reports whether the file's times are written as dates, or are midnights of several
@@ -65,7 +61,8 @@ func (p *planner) filesHadTimes(ctx context.Context, from, to float64) (bool, er
 	base := p.tx.Base()
 	imports := engine.ImportsByID(base.Imports)
 	blocks := slices.DeleteFunc(slices.Clone(base.Blocks), func(b *engine.Block) bool {
-		r, times := imports[b.ImportID], b.Times()
+		r := imports[b.ImportID]
+		times := b.Times()
 		// This spares a table of dates a second reading of its rows.
 		spansWholeDays := times.Known && math.Mod(times.Last-times.First, secondsPerDay) == 0
 		return r.Open || r.Feedback || spansWholeDays || !times.MayOverlap(from, to)

@@ -12,11 +12,11 @@ import (
 )
 
 // checkSameZone refuses a file whose times were read in another zone than those of stored rows that
-// it overlaps and does not repeat. Without a key, those rows would be stored twice, or be removed.
+// it overlaps and does not repeat. Those rows would be stored twice, or be removed.
 func (p *planner) checkSameZone(ctx context.Context) error {
 	review := p.src.CSV.Review
 	period := p.in.period
-	if review == nil || review.Zone == "" || p.tx.Schema().Keyed() || !period.dated || p.fresh == 0 {
+	if review == nil || review.Zone == "" {
 		return nil
 	}
 	own, err := timezone.Load(review.Zone)
@@ -42,7 +42,7 @@ func (p *planner) checkSameZone(ctx context.Context) error {
 	return p.eachStored(ctx, blocks, func(_ *engine.Block, row *storedRow) error {
 		at, dated := p.layout.Time(row.Row)
 		other := others[row.last]
-		if !dated || other == nil || row.posted || p.paired.has(row.ref) {
+		if !dated || other == nil || row.posted || p.isRepeated(row.ref) {
 			return nil
 		}
 		shift := offsetAt(at, other) - offsetAt(at, own)

@@ -20,6 +20,7 @@ import (
 //	match    plan_lines.go     describe the incoming and the stored rows, and sort them by record
 //	         plan_join.go      pair the equal rows of each record
 //	         plan_records.go   pair the other rows, and find those that the file lacks
+//	         shiftedrows.go    refuse a file that has stored rows under other times
 //	update   plan_apply.go     rewrite the stored rows that have changed
 //	check    refusal.go        refuse a file whose meaning is not clear
 //	finish   plan_apply.go     add the new rows, and destroy the removed ones
@@ -76,6 +77,7 @@ type planner struct {
 // matches is the result of pairing. Nothing has been written for it yet.
 type matches struct {
 	settled bitset // the incoming rows that are not added, and the witnesses that have a partner
+	exact   bitset // the incoming rows that equal their stored partner
 	fresh   int    // number of admitted rows that are not settled
 	pairs   int    // number of admitted rows that have a stored partner
 
@@ -182,6 +184,10 @@ func (p *planner) run(ctx context.Context) error {
 	}
 	if err := cmp.Or(p.dropRemovedSince(), p.blockErasedSales()); err != nil {
 		return err
+	}
+	// An update would overwrite the evidence in a table whose key has a time.
+	if err := p.checkZones(ctx); err != nil {
+		return cmp.Or(p.checkSameRows(), err)
 	}
 	if err := p.updateUnequal(ctx); err != nil {
 		return err

@@ -127,6 +127,7 @@ func (j *joiner) endRun(ctx context.Context) error {
 			}
 			j.notePair(r, &equal[0], &l)
 			j.equal.add(equal[0].ref())
+			j.exact.add(l.number())
 			equal = equal[1:]
 		}
 	}

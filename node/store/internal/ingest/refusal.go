@@ -70,12 +70,6 @@ func (p *planner) check(ctx context.Context) error {
 	if err := p.checkSameRows(); err != nil {
 		return err
 	}
-	if err := p.checkSameZone(ctx); err != nil {
-		return err
-	}
-	if err := p.checkShiftedRows(ctx); err != nil {
-		return err
-	}
 	if err := p.checkOverlap(); err != nil || p.onlyAdds || p.repeat || p.src.Replace {
 		return err
 	}

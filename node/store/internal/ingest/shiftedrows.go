@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
@@ -18,67 +19,122 @@ import (
 // maxZoneShift is the most, in seconds, by which a local time that is read as UTC can be wrong.
 const maxZoneShift = 14*60*60 + records.Slack
 
-// checkShiftedRows rejects a file whose new rows are posted ones under other times,
-// because they would be stored twice.
+// checkZones refuses a file whose rows seem to be stored ones under other times. An id would
+// recognise them, unless the time is a part of it.
+func (p *planner) checkZones(ctx context.Context) error {
+	s := p.tx.Schema()
+	hasDates := p.in.period.dated && series.IsDate(p.in.period.last)
+	repeatsAll := p.fresh == 0 && (!s.Keyed() || p.equal.count() == p.in.count)
+	if p.src.batch || !hasDates || repeatsAll || s.Keyed() && !keyHasTime(s) {
+		return nil
+	}
+	if err := p.checkSameZone(ctx); err != nil || p.src.CSV.AsIs {
+		return err
+	}
+	if err := p.checkShiftedPosts(ctx); err != nil || p.repeat {
+		return err
+	}
+	return p.checkShiftedFiles(ctx)
+}
+
+func keyHasTime(s *schemas.Schema) bool {
+	return slices.ContainsFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Key && c.Kind == schemas.Time })
+}
+
+// isRepeated reports whether the file has a stored row at its stored time. In a series whose key has
+// a time, a shifted row pairs with its neighbour, so only equal values show that.
+func (p *planner) isRepeated(ref rowRef) bool {
+	return p.equal.has(ref) || p.index == nil && p.paired.has(ref)
+}
+
+// eachUnrepeated calls `do` for the file's rows with a time that repeat no stored row, in the sense
+// of isRepeated.
+func (p *planner) eachUnrepeated(do func(row schemas.Row, at float64)) error {
+	for n := range p.in.count {
+		if p.exact.has(n) || p.index == nil && p.settled.has(n) {
+			continue
+		}
+		row, _, err := p.in.row(n)
+		if err != nil {
+			return err
+		}
+		if at, dated := p.layout.Time(row); dated {
+			do(row, at)
+		}
+	}
+	return nil
+}
+
+// checkShiftedPosts rejects a file whose new rows are posted ones under other times, because they
+// would be stored twice.
 //
 // If one side has local times of an unknown zone and the other has true times, nothing can tell
 // such a copy from a repeated action or sale, so one is enough. The same holds if the file has
-// only dates. Otherwise only a wrong zone can shift the times, which needs more evidence: the copies
-// must outnumber the file's pairs, and be a third of its new events or of the posted ones near its
-// period.
-func (p *planner) checkShiftedRows(ctx context.Context) error {
-	s := p.tx.Schema()
-	if s.Keyed() || !p.layout.HasTime() || p.src.CSV.AsIs || p.fresh == 0 {
-		return nil
-	}
-	untimed := untimedHash(s)
+// only dates. Otherwise only a wrong zone can shift the times, which needs more evidence: a common
+// shift or, since events may be posted late, copies that outnumber the file's pairs and are a third
+// of its new events or of the posted ones near its period.
+func (p *planner) checkShiftedPosts(ctx context.Context) error {
+	untimed := p.untimedHash(p.tx.Schema().Keyed())
 	posted, err := p.postedNearPeriod(ctx, untimed)
 	if err != nil || posted.unpaired == 0 {
 		return err
 	}
 	own := cmp.Or(p.src.CSV.Review, &validate.Review{}).Clocks
+	shifts := newShiftFinder(posted.times)
 	copies := 0
-	fileIsLocal, postsAreLocal := false, false
-	err = p.eachFresh(func(_ int, row schemas.Row, _ *engine.Meta) error {
-		at, dated := p.layout.Time(row)
-		if !dated {
-			return nil
-		}
-		twin, found := posted.take(untimed(row),
+	var twins validate.Clocks
+	err = p.eachUnrepeated(func(row schemas.Row, at float64) {
+		hash := untimed(row)
+		shifts.add(hash, at)
+		twin, found := posted.take(hash,
 			func(other float64) bool { return p.mayBeCopy(p.layout.KindOf(row), at, other) })
 		if found {
 			copies++
-			fileIsLocal = fileIsLocal || mayShift(own, twin.clocks)
-			postsAreLocal = postsAreLocal || mayShift(twin.clocks, own)
+			twins |= twin.clocks
 		}
-		return nil
 	})
 	if err != nil {
 		return err
 	}
-	noun := "row"
-	if p.events {
-		noun = "event"
-	}
-	w := validate.Warning{Kind: validate.Dates, Level: validate.Likely,
-		Message: format.Count(copies, noun) + " may have been posted with other times, and would " +
-			"then be stored twice",
-		Hint: "set --zone to the time zone of this file; unless that is UTC, first delete the imports " +
-			"of earlier files that it overlaps, and import those with --zone too"}
-	switch {
+	cause := ""
+	hint := "set --zone to the time zone of this file; unless that is UTC, first delete the imports " +
+		"of earlier files that it overlaps, and import those with --zone too"
+	const postAgain = "delete the import of the posted rows, and post times with an offset such as +08:00"
+	switch shift, shifted := shifts.common(p.in.period); {
 	case p.onlyDates && copies > 0:
-		w.Message += ", because the file's times have no time of day"
-		w.Hint = "export them with their time of day, or give the table a key"
-	case fileIsLocal:
-		w.Message += ", because the file's times have no time zone"
-	case postsAreLocal:
-		w.Message += ", because the posted rows had local times"
-		w.Hint = "delete the import of the posted rows, and post times with an offset such as +08:00"
+		cause = ", because the file's times have no time of day"
+		hint = "export them with their time of day, or give the table a key"
+	case mayShift(own, twins):
+		cause = ", because the file's times have no time zone"
+	case mayShift(twins, own) && twins&unrecordedClock != 0:
+		cause = ", because version 6 did not record whether posted times had a zone"
+		hint = "if they had none, " + postAgain
+	case mayShift(twins, own):
+		cause = ", because the posted rows had local times"
+		hint = postAgain
+	case shifted > 0:
+		copies = shifted
+		cause = ", because the file has them " + shiftText(shift)
 	case !p.events || copies < minRepeatedRows || copies <= posted.paired ||
 		3*copies < min(p.fresh, posted.unpaired):
 		return nil
 	}
-	_, err = new(validate.Review).Decide(p.src.Name, []validate.Warning{w}, false)
+	return p.rejectTimes(p.countRows(copies)+" may have been posted with other times, and would "+
+		"then be stored twice"+cause, hint)
+}
+
+func (p *planner) countRows(n int) string {
+	if p.events {
+		return format.Count(n, "event")
+	}
+	return format.Count(n, "row")
+}
+
+// rejectTimes returns a validation error, which --as-is overrides.
+func (p *planner) rejectTimes(message, hint string) error {
+	w := validate.Warning{Kind: validate.Dates, Level: validate.Likely, Message: message, Hint: hint}
+	_, err := new(validate.Review).Decide(p.src.Name, []validate.Warning{w}, false)
 	return err
 }
 
@@ -87,6 +143,8 @@ func (p *planner) mayBeCopy(kind records.Kind, at, posted float64) bool {
 	sameDay := p.layout.Day(posted) == p.layout.Day(at)
 	switch {
 	case kind == records.Order && sameDay: // an order finds its posted lines by its number
+		return false
+	case kind == records.Key && posted == at:
 		return false
 	case p.onlyDates:
 		return sameDay && posted-at > records.Slack
@@ -100,15 +158,21 @@ func mayShift(a, b validate.Clocks) bool {
 }
 
 // untimedHash returns a function that hashes what a row is apart from its time: an order line's
-// number and item, or a sale's customer and inputs.
-func untimedHash(s *schemas.Schema) func(schemas.Row) overlap.Hash {
-	if s.Problem() == schemas.Events {
+// number and item, or a sale's customer and inputs. `amounts` includes a numeric label, which may be
+// all that tells the steps of a series apart.
+func (p *planner) untimedHash(amounts bool) func(schemas.Row) overlap.Hash {
+	s := p.tx.Schema()
+	if p.events {
 		return untimedEventHash(s)
 	}
 	isItem := func(c *schemas.Column) bool { return c.Name == s.Label && c.Kind == schemas.ID }
 	byNumber := newRowHasher(s, func(c *schemas.Column) bool { return c.Group || isItem(c) })
+	lacked := slices.Concat(p.absent, addedColumns(p.tx))
 	byValues := newRowHasher(s, func(c *schemas.Column) bool {
-		return c.Kind != schemas.Time && c.Part == "" && !c.Cancelled && c.Name != s.Label || isItem(c)
+		if c.Name == s.Label {
+			return isItem(c) || amounts && c.Kind == schemas.Numeric
+		}
+		return c.Kind != schemas.Time && c.Part == "" && !c.Cancelled && !isAmong(lacked, c)
 	})
 	layout := records.NewLayout(s)
 	return func(row schemas.Row) overlap.Hash {
@@ -137,21 +201,23 @@ func untimedEventHash(s *schemas.Schema) func(schemas.Row) overlap.Hash {
 // postedRows describes the posted rows and feedback near a file's period.
 type postedRows struct {
 	paired, unpaired int
-	times            map[overlap.Hash][]postedTime // of the unpaired rows, by their other values
+	times            timesByValues // of the unpaired rows
 }
 
-type postedTime struct {
-	at     float64
-	clocks validate.Clocks // of the row's import
-}
+// unrecordedClock marks the times of rows that were posted to version 6. It is never stored.
+const unrecordedClock validate.Clocks = 1 << 7
 
-// clocksOf returns the kinds of times in an import of posted rows. Without a record of them, they
-// count as true times.
-func clocksOf(r *engine.ImportRecord) (clocks validate.Clocks) {
+// clocksOf returns the kinds of time that a posted row may have had. r is its import.
+func clocksOf(s *schemas.Schema, r *engine.ImportRecord, m *engine.Meta) validate.Clocks {
 	for _, note := range r.Notes {
-		clocks |= note.Clocks
+		if note.Clocks != 0 && m.Arrived >= note.ClocksSince {
+			return note.Clocks
+		}
 	}
-	return cmp.Or(clocks, validate.ZonedClock)
+	if !timezone.IsUTC(cmp.Or(s.Zone(), "UTC")) {
+		return validate.ZonedClock
+	}
+	return validate.LocalClock | validate.ZonedClock | unrecordedClock
 }
 
 // clockNotes returns the record of the kinds of times that outcomes have.
@@ -171,8 +237,8 @@ func clockNotes(s *schemas.Schema, outcomes []Outcome) validate.Notes {
 func (p *planner) postedNearPeriod(
 	ctx context.Context, untimed func(schemas.Row) overlap.Hash,
 ) (postedRows, error) {
-	first := p.in.period.first - maxZoneShift
-	last := p.in.period.last + maxZoneShift
+	first := p.in.period.first - maxWrongZoneShift
+	last := p.in.period.last + maxWrongZoneShift
 	if p.onlyDates {
 		last = p.in.period.last + records.LongestDay
 	}
@@ -182,16 +248,16 @@ func (p *planner) postedNearPeriod(
 		r := imports[b.ImportID]
 		return !r.Open && !r.Feedback || !b.Times().MayOverlap(first, last)
 	})
-	posted := postedRows{times: map[overlap.Hash][]postedTime{}}
+	posted := postedRows{times: timesByValues{}}
 	err := p.eachStored(ctx, blocks, func(b *engine.Block, row *storedRow) error {
 		switch at, dated := p.layout.Time(row.Row); {
 		case !row.posted || !dated || at < first || at > last:
-		case p.paired.has(row.ref):
+		case p.isRepeated(row.ref):
 			posted.paired++
 		default:
 			hash := untimed(row.Row)
 			posted.times[hash] = append(posted.times[hash],
-				postedTime{at, clocksOf(imports[b.ImportID])})
+				storedTime{at, clocksOf(p.tx.Schema(), imports[b.ImportID], row.meta)})
 			posted.unpaired++
 		}
 		return nil
@@ -200,11 +266,11 @@ func (p *planner) postedNearPeriod(
 }
 
 // take uses up a row with the given hash and a suitable time, if there is one.
-func (e *postedRows) take(hash overlap.Hash, suits func(at float64) bool) (postedTime, bool) {
+func (e *postedRows) take(hash overlap.Hash, suits func(at float64) bool) (storedTime, bool) {
 	times := e.times[hash]
-	i := slices.IndexFunc(times, func(t postedTime) bool { return suits(t.at) })
+	i := slices.IndexFunc(times, func(t storedTime) bool { return suits(t.at) })
 	if i < 0 {
-		return postedTime{}, false
+		return storedTime{}, false
 	}
 	taken := times[i]
 	e.times[hash] = slices.Delete(times, i, i+1)
