@@ -250,7 +250,7 @@ const (
 	CountedLines Feature = V7
 	// DeepImages adds the column key bits.
 	DeepImages Feature = V7
-	// CellRules adds the schema keys percent and foldIds.
+	// CellRules adds the schema keys percent, foldIds and guests.
 	CellRules Feature = V7
 	// Restarts lets a job update start a run with new statistics. A restart or a change of a job's
 	// table settings also invites the nodes that have declined the job.

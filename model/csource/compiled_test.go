@@ -84,6 +84,7 @@ func rawValue(m *model.Model, f field, rng *rand.Rand) (value any, c string) {
 		}
 		if odd > 6 && f.Hashed {
 			forms := []string{"%v.0", "-%v.00", "%v.01", "%v.", "a%v.0", "%v,0", "%v,000",
+				"%v.000", "-%v.000", "123%v,000",
 				"à \u00a0%v\u3000b"}
 			text = fmt.Sprintf(forms[rng.IntN(len(forms))], x)
 		}

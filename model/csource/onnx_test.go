@@ -61,7 +61,8 @@ func requestValue(c *schemas.Column, rng *rand.Rand) any {
 	case c.Kind == schemas.Sequence:
 		return either([]any{4, 2, 77, 9}, []any{5}, "1 2")
 	case c.Hashed:
-		return either("u1", " Jose\u0301", 77, "77.0", "77,0", "77,000", "a \u00a0b", int64(1<<62+1))
+		return either("u1", " Jose\u0301", 77, "77.0", "77,0", "77,000", "77.000", "1234,000",
+			"a \u00a0b", int64(1<<62+1))
 	case len(c.Categories) > 0:
 		known := c.Categories[rng.IntN(len(c.Categories))]
 		return either(known, known, " "+known, "unknown", "Ko\u0308ln")

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,21 +102,81 @@ func TestIDsWithDecimalCommas(t *testing.T) {
 	}
 }
 
+// idTable returns a table with the column "who", and a function that makes a file from its ids.
+func idTable(t *testing.T, folds bool, column string) (*till, func(ids string) string) {
+	f := &till{forgetful: newForgetful(t)}
+	_, err := f.SetSchema("t", nodetest.ParseSchema(t, fmt.Sprintf(`{"name":"t","unit":"row",
+		"label":"amount","foldIds":%v,"grow":true,"columns":[{"name":"who",%s},
+		{"name":"items","kind":"numeric","max":9},{"name":"amount","kind":"numeric","max":9}]}`,
+		folds, column)))
+	f.ok(err)
+	return f, func(ids string) string {
+		return "who,items,amount\n" + strings.ReplaceAll(ids, " ", ",1,1\n") + ",1,1\n"
+	}
+}
+
+const twoOwners = `"kind":"id","owner":true,"min":1,"max":2,"categories":["1","2"]`
+
 func TestIDsWhosePointMaySeparateThousands(t *testing.T) {
-	for _, column := range []string{`"kind":"key","group":true`, `"kind":"id",` + hashedOwner,
-		`"kind":"id","min":1,"max":2,"categories":["1","2"]`} {
-		for ids, refused := range map[string]bool{"1 1.000": true, "1.000": true,
-			"1.000 1.001 2.000": true, "1.000 2.000 C7": false, "1 1000.000 1.001": false} {
-			f := &till{forgetful: newForgetful(t)}
-			_, err := f.SetSchema("t", nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"amount",
-				"foldIds":true,"grow":true,"columns":[{"name":"who",`+column+`},
-				{"name":"items","kind":"numeric","max":9},{"name":"amount","kind":"numeric","max":9}]}`))
-			f.ok(err)
-			file := "who,items,amount\n" + strings.ReplaceAll(ids, " ", ",1,1\n") + ",1,1\n"
-			if refused {
-				f.refuses(file, "the point may separate thousands")
+	for _, column := range []string{`"kind":"id",` + hashedOwner, twoOwners} {
+		f, file := idTable(t, true, column)
+		f.passes(file("999 1.000 1.001 1 1.0 1000.000 2.000"), false)
+		f.passes(file("7.000"), false)
+		for id, want := range map[string]int{"1": 2, "1.000": 1, "1000": 1, "2": 0, "2.000": 1, "7": 0} {
+			owned := f.owner(id)
+			hasTwin := id != "1000" && id != "2.000"
+			if owned.Count() != want || (owned.Ambiguous != nil) != hasTwin {
+				t.Errorf("%s: %s has %d rows, and twins in %v", column, id, owned.Count(), owned.Ambiguous)
 			}
-			f.passes(file, refused)
+		}
+	}
+	f, file := idTable(t, true, `"kind":"key","key":true`)
+	f.passes(file("1 1.000"), false) // a repeated key would be refused
+}
+
+// Version 6 stored the key or listed id 1.000 as 1, so its rows could be stored twice.
+func TestAnOlderTableAsksOnceAboutPaddedKeys(t *testing.T) {
+	for _, column := range []string{`"kind":"key","key":true`, twoOwners} {
+		f, file := idTable(t, false, column)
+		f.passes(file("1 2.0"), false)
+		f.refuses(file("1.000 2.000"), "this id has a decimal point")
+		f.passes(file("1.000 2.000"), true)
+		f.passes(file("7.000"), false)
+	}
+}
+
+func TestErasuresFindPaddedIDsInAnOlderTable(t *testing.T) {
+	f, file := idTable(t, false, `"kind":"id",`+hashedOwner)
+	f.passes(file("1.000 2.00 1234.000 5.000000"), false)
+	for _, id := range []string{"1.000", "2", "1234", "5"} {
+		if owned := f.owner(id); owned.Count() != 1 || owned.Ambiguous != nil {
+			t.Errorf("%s has %d rows, and twins in %v", id, owned.Count(), owned.Ambiguous)
+		}
+	}
+	if owned := f.owner("1"); owned.Count() != 0 || owned.Ambiguous == nil {
+		t.Errorf("1 has %d rows, and twins in %v", owned.Count(), owned.Ambiguous)
+	}
+	f.erase("1.000")
+	if left := f.owner("1").Ambiguous; left != nil {
+		t.Errorf("1.000 remains in %v", left)
+	}
+}
+
+func TestATableKeepsItsGuests(t *testing.T) {
+	const owner = `"kind":"id",` + hashedOwner
+	f, file := idTable(t, true, owner)
+	f.passes(file("a"), false)
+	for _, guests := range [][]string{{"guest"}, {"0"}, nil} {
+		s := *f.named("t").Schema()
+		s.Columns = slices.Clone(s.Columns)
+		s.Columns[0].Guests = guests
+		_, err := f.SetSchema("t", &s)
+		f.ok(err)
+	}
+	f.passes(file("guest Guest 0 0.0 b"), false)
+	for id, want := range map[string]int{"guest": 0, "Guest": 0, "0": 0, "a": 1, "b": 1} {
+		if got := f.owner(id).Count(); got != want {
+			t.Errorf("%s has %d rows", id, got)
 		}
 	}
 }

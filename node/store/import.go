@@ -141,9 +141,6 @@ func (s *Store) Complete(ctx context.Context, until time.Time) (matured int, err
 // previously imported into the table.
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
-// Markers returns the words that the table reads as missing values. Callers must not modify them.
-func (s *Store) Markers() ([]string, error) { return s.importer.Markers() }
-
 // Spellings returns how imports have written the table's hashed ids.
 func (s *Store) Spellings() schemas.Spellings { return s.importer.Spellings() }
 

@@ -47,6 +47,7 @@ func (t *Tables) Repair(ctx context.Context, name string, dryRun bool) ([]Repair
 	// Retry any erasures that the damage prevented from finishing. If they fail again,
 	// Tables.Erasing still reports them, so the error is ignored here.
 	_ = t.FinishErasures(ctx)
+	t.policy.SignalLinked()
 	return all, nil
 }
 

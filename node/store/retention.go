@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -38,7 +37,7 @@ func (t *Tables) Erase(ctx context.Context, o *Owned) error {
 	if err := t.node().OrderErasure(o); err != nil {
 		return fmt.Errorf("nothing was erased: %w", err)
 	}
-	err := t.finishOrders(ctx)
+	err := t.FinishErasures(ctx)
 	o.Tombstone = t.node().TombstoneOf(o)
 	return err
 }
@@ -57,10 +56,16 @@ func (t *Tables) HasErased() bool {
 	return len(t.policy.Tombstones()) > 0 || t.LostTombstones() != nil
 }
 
-// FinishErasures hides and destroys the rows of all unfinished erasures, and those of the sessions
-// and records that were linked to an erased customer later.
+// FinishErasures hides and destroys the rows of all unfinished erasures. It leaves late erasures to
+// EraseLate, whose caller also deletes their cached predictions.
 func (t *Tables) FinishErasures(ctx context.Context) error {
-	return errors.Join(t.finishOrders(ctx), t.sweepLinked(ctx))
+	orders := t.policy.Tombstones().Orders()
+	if len(orders) == 0 {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.node().FinishErasures(ctx, orders)
 }
 
 // Late describes the unfinished erasures of sessions and records that were linked to an erased
@@ -82,6 +87,8 @@ func (t *Tables) EraseLate(ctx context.Context, l *Late) error {
 	return t.node().EraseLate(ctx, l)
 }
 
+// sweepLinked destroys the remaining rows of late erasures. Call it only while no prediction is
+// cached, because FindLate no longer returns them afterwards.
 func (t *Tables) sweepLinked(ctx context.Context) error {
 	unswept := t.policy.Tombstones().Unswept()
 	if len(unswept) == 0 {
@@ -90,16 +97,6 @@ func (t *Tables) sweepLinked(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.node().Sweep(ctx, unswept)
-}
-
-func (t *Tables) finishOrders(ctx context.Context) error {
-	orders := t.policy.Tombstones().Orders()
-	if len(orders) == 0 {
-		return nil
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.node().FinishErasures(ctx, orders)
 }
 
 // Lift relaxes the tombstone of an erased customer, so that the customer's rows are accepted again

@@ -270,7 +270,16 @@ func TestALateSessionIsErasedInEveryTable(t *testing.T) {
 	f.ok(f.Backup(t.Context(), "", &backup, seal.Lock{Passphrase: passphrase, Work: 1}))
 
 	untouched := f.named("a").db().Stats().Key
+	// Only the caller of EraseLate deletes the session's cached predictions.
+	<-f.Linked()
 	f.ok(f.FinishErasures(t.Context()))
+	if _, err := f.Repair(t.Context(), "", false); err != nil {
+		t.Fatal(err)
+	}
+	if len(f.policy.Tombstones().Unswept()) == 0 || len(f.Linked()) == 0 {
+		t.Fatal("the eraser would not learn of the session")
+	}
+	f.ok(f.EraseLate(t.Context(), f.FindLate()))
 	f.wantItems("b", "9")
 	if f.named("a").db().Stats().Key != untouched {
 		t.Error("a table without the session's events has a new key")

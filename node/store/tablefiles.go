@@ -65,6 +65,7 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 	// Finish any erasure that was interrupted. A failure does not prevent the tables from opening,
 	// and Tables.Erasing still reports the unfinished erasure.
 	_ = t.FinishErasures(context.Background())
+	_ = t.sweepLinked(context.Background())
 	return t, nil
 }
 

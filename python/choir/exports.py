@@ -15,7 +15,7 @@ from typing import Any
 
 import numpy as np
 
-from .hashing import folded_id, hashed_id, text_ids, tidy
+from .hashing import folded_category, folded_id, hashed_id, text_ids, tidy
 
 Column = Mapping[str, Any]
 
@@ -119,7 +119,8 @@ def _boolean(value: Any, onnx_type: str) -> float:
 def _places(column: Column) -> Callable[[Any], int]:
     """Returns the function that finds a value in a column's list: from 1, or 0."""
     places = {tidy(word): place for place, word in enumerate(column["categories"], 1)}
-    return lambda value: places.get(_spelt(value)) or places.get(folded_id(_spelt(value)), 0)
+    folded = folded_category if column.get("kind") == "category" else folded_id
+    return lambda value: places.get(_spelt(value)) or places.get(folded(_spelt(value)), 0)
 
 
 def _ids(column: Column) -> Callable[[Any], int]:

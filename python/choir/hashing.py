@@ -32,7 +32,15 @@ def hashed_id(text: str, column: Mapping[str, Any]) -> int:
 
 def folded_id(text: str) -> str:
     """Returns the spelling that a schema with `foldIds: true` hashes: 77 for 77.0 or 77,0, and single spaces."""
-    return re.sub(r"^(-?[0-9]+)(\.|,(?!000$))0+$", r"\1", re.sub(f"[{_BLANKS}]+", " ", tidy(text)))
+    text = re.sub(f"[{_BLANKS}]+", " ", tidy(text))
+    if re.fullmatch(r"[1-9][0-9]{0,2}[.,]000", text):  # it may mean 1 or 1000
+        return text
+    return re.sub(r"^(-?[0-9]+)[.,]0+$", r"\1", text)
+
+
+def folded_category(text: str) -> str:
+    """Like folded_id, but a category is no id, so 1.000 is 1."""
+    return re.sub(r"^([0-9]+)\.000$", r"\1", folded_id(text))
 
 
 def text_ids(text: str, column: Mapping[str, Any]) -> list[int]:

@@ -435,7 +435,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			Cancelled, Count, Counter bool
 			Percent                   bool
 			Bits                      int
-			NoneOf, TimeOfDay         []string
+			NoneOf, TimeOfDay, Guests []string
 		}
 	}
 	needed := uint32(protocol.Oldest)
@@ -448,7 +448,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.CountedLines.NeededIf(c.Count),
 			protocol.DeepImages.NeededIf(c.Bits != 0),
 			protocol.TimeColumns.NeededIf(c.Counter || c.TimeOfDay != nil),
-			protocol.CellRules.NeededIf(c.Percent || s.FoldIDs),
+			protocol.CellRules.NeededIf(c.Percent || s.FoldIDs || c.Guests != nil),
 		)
 	}
 	return needed

@@ -14,6 +14,7 @@ func TestCellRulesNeedVersion7(t *testing.T) {
 	}{
 		{schemas.Schema{Columns: []schemas.Column{{Name: "percent"}}}, false},
 		{schemas.Schema{Columns: []schemas.Column{{Percent: true}}}, true},
+		{schemas.Schema{Columns: []schemas.Column{{Guests: []string{"0"}}}}, true},
 		{schemas.Schema{FoldIDs: true, Columns: []schemas.Column{{Hashed: true}}}, true},
 	} {
 		if got := SchemaNeeds(c.schema.Encode()); got != protocol.CellRules.NeededIf(c.needs) {

@@ -310,7 +310,8 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		err := schemas.FromText(c, text, into[:])
 		return into[0], withoutPlaceholders(c, text, err)
 	}
-	for _, normalise := range [...]func(string) string{schemas.Composed, schemas.FoldedID} {
+	folded := func(word string) string { return schemas.FoldedWord(c, word) }
+	for _, normalise := range [...]func(string) string{schemas.Composed, folded} {
 		if plain := normalise(text); !known && plain != text {
 			text = plain
 			x, known = g.lookUp(k, text)

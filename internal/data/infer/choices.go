@@ -38,6 +38,7 @@ type Choices struct {
 	PublicValues []string // columns whose values may be listed however few customers have them
 	Pending      []string // the label's values whose outcome is not known yet, or None
 	Cancelled    []string // further statuses of order lines that are no sales, or None
+	Guests       []string // the ids in the column Owner that stand for all guests, or None
 	Kind         []string // COLUMN=KIND for the columns whose kind the caller chooses
 }
 
@@ -90,6 +91,10 @@ func (ch *Choices) check(label, positive string) error {
 		return usererr.Usage("--pending takes either values or none", "")
 	case mixed(ch.Cancelled):
 		return usererr.Usage("--cancelled takes either statuses or none", "")
+	case mixed(ch.Guests):
+		return usererr.Usage("--guests takes either ids or none", "")
+	case len(named(ch.Guests...)) > 0 && len(named(ch.Owner)) == 0:
+		return usererr.Usage("--guests requires --owner", "name the column with --owner COLUMN")
 	case mixed(ch.Key), mixed(ch.Inherit):
 		return usererr.Usage("--key and --inherit take either columns or none", "")
 	}

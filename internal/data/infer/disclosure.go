@@ -88,8 +88,7 @@ func MayDiscloseClass(class string, rows int) bool {
 func SplitMarkers(missing string) (common, own string) {
 	var commons, owns []string
 	for word := range strings.SplitSeq(missing, ",") {
-		if isMarker(word) || guestWords.MatchString(word) ||
-			!strings.ContainsFunc(word, unicode.IsLetter) {
+		if isMarker(word) || !strings.ContainsFunc(word, unicode.IsLetter) {
 			commons = append(commons, word)
 		} else {
 			owns = append(owns, word)

@@ -425,6 +425,9 @@ func (d *drafter) add(name string, among int) *profile {
 	p.kind = d.choices.kindOf(name)
 	p.namedAsTime = d.namesTime(p)
 	p.isLabel = SameName(name, d.options.Label)
+	if SameName(name, d.choices.Owner) {
+		p.guests = d.choices.guests()
+	}
 	p.hidesRemarks = isMeasured(p.kind) ||
 		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
 	if p.isLabel && !d.choices.Filled { // with Filled, omitted means false

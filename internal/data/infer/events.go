@@ -73,7 +73,7 @@ func (d *drafter) draftEvents(item *profile, out *Draft) error {
 	item.column.Required = d.eventColumn(searchRole) == nil
 	if customer != nil {
 		customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
-			Owner: true, Required: session == nil}
+			Owner: true, Required: session == nil, Guests: d.choices.guests()}
 	}
 	if session == nil && customer.missing(d.rows) > 0 {
 		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(customer.missing(d.rows)),

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
@@ -17,8 +18,8 @@ import (
 // in erasures, and in a recommender's related items, metrics and baseline.
 
 var (
-	guestWords = regexp.MustCompile(`(?i)^\W*(guest|anonymous|anon|unknown|walk.?in|cash|not set|gast|` +
-		`laufkunde|散客|游客|匿名|非会员)([ _-]?(customer|user|checkout))?\W*$`)
+	guestWords = regexp.MustCompile(`(?i)^[^\pL\pN]*(guest|anonymous|anon|unknown|walk[ _-]?in|cash|` +
+		`not set|gast|laufkunde|散客|游客|匿名|非会员)([ _-]?(customer|user|checkout))?[^\pL\pN]*$`)
 	// placeholderIDs matches ids that may also be real, such as the first of the numbers from 0.
 	placeholderIDs = regexp.MustCompile(`^(-1|0+|9{4,})(\.0)?$`)
 )
@@ -33,28 +34,43 @@ const (
 	placeholderTimes     = 2
 )
 
-// askAboutGuests asks about an id in the owner column that seems to stand for many people.
-func (d *drafter) askAboutGuests(out *Draft) {
-	s := out.Schema
-	k := slices.IndexFunc(s.Columns, isOwner)
+// guests returns the ids that the caller has declared to stand for guests.
+func (ch *Choices) guests() []string { return schemas.JoinGuests(nil, named(ch.Guests...)) }
+
+// settleGuests asks about the ids in the owner column that seem to stand for many people, unless the
+// caller has decided.
+func (c *collection) settleGuests(all *drafter, out *Draft) {
+	k := slices.IndexFunc(out.Schema.Columns, isOwner)
 	if k < 0 {
 		return
 	}
-	customer, _ := d.findColumn(s.Columns[k].Name) // a drafted column exists
-	visits := d.visitsOf(customer, s)
-	id, found := sharedID(visits)
-	if !found {
+	owner := &out.Schema.Columns[k]
+	// --missing hides such a word from the draft, but does not apply to requests and JSON posts.
+	for _, word := range dialects.Markers(c.files[0].how.Missing) {
+		if guestWords.MatchString(word) && !owner.Key {
+			owner.Guests = schemas.JoinGuests(owner.Guests, []string{word})
+		}
+	}
+	if c.choices.Guests != nil {
 		return
 	}
-	remedy := "empty those cells in the export"
-	if guestWords.MatchString(id) { // --missing applies to all columns, so it does not suit numbers
-		remedy = "pass " + dialects.FlagText("missing", id)
+	customer, _ := all.findColumn(owner.Name) // a drafted column exists
+	visits := all.visitsOf(customer, out.Schema)
+	ids := sharedIDs(visits)
+	if ids == nil {
+		return
 	}
-	out.Questions = append(out.Questions, Question{Flag: "as-is", Column: customer.name,
-		Finding: fmt.Sprintf("the id %.40q may stand for all guests, but its %s would count as one "+
-			"customer's history", id, format.Count(visits[id], "visit")),
-		Hint: "if it stands for guests, " + remedy + ", or export their order numbers as ids; if it is " +
-			"one customer, pass --as-is"})
+	var findings []string
+	flags := []string{dialects.FlagText("owner", customer.name)}
+	for _, id := range ids {
+		findings = append(findings, fmt.Sprintf("the id %.40q may stand for all guests, but its %s "+
+			"would count as one customer's history", id, format.Count(visits[id], "visit")))
+		flags = append(flags, dialects.FlagText("guests", id))
+	}
+	out.Questions = append(out.Questions, Question{Flag: "guests", Column: customer.name,
+		Proposal: ids, Finding: strings.Join(findings, "; "),
+		Hint: "name each id for guests, as in " + strings.Join(flags, " ") + "; or pass --guests none " +
+			"if every id is one customer"})
 }
 
 // visitsOf counts each customer's sessions or orders, or else the distinct times of their rows.
@@ -69,7 +85,8 @@ func (d *drafter) visitsOf(customer *profile, s *schemas.Schema) map[string]int 
 	if group := d.groupColumn(); group != nil && group != customer {
 		by = group
 	}
-	visits, seen := map[string]int{}, map[[2]string]bool{}
+	visits := map[string]int{}
+	seen := map[[2]string]bool{}
 	var keys []string
 	if by != nil {
 		keys = d.cells(by)
@@ -87,19 +104,28 @@ func (d *drafter) visitsOf(customer *profile, s *schemas.Schema) map[string]int 
 	return visits
 }
 
-// sharedID returns the id that seems to stand for guests, if there is one.
-func sharedID(visits map[string]int) (id string, found bool) {
+// sharedIDs returns the ids that seem to stand for guests, each in its most frequent spelling.
+func sharedIDs(visits map[string]int) (shared []string) {
 	ids := slices.SortedFunc(maps.Keys(visits),
 		func(a, b string) int { return cmp.Or(visits[b]-visits[a], cmp.Compare(a, b)) })
-	if at := slices.IndexFunc(ids, guestWords.MatchString); at >= 0 {
-		return ids[at], true
+	var others []string
+	for _, id := range ids {
+		if visits[id] > 1 && guestWords.MatchString(id) { // a single visit joins no strangers
+			shared = schemas.JoinGuests(shared, []string{id})
+		} else {
+			others = append(others, id)
+		}
 	}
-	if len(ids) < 2 {
-		return "", false
+	if len(others) < 2 {
+		return shared
 	}
-	most, next := visits[ids[0]], visits[ids[1]]
-	if placeholderIDs.MatchString(ids[0]) {
-		return ids[0], most >= max(minPlaceholderVisits, placeholderTimes*next)
+	next := visits[others[1]]
+	needed := max(minVisits, manyTimes*next)
+	if placeholderIDs.MatchString(others[0]) {
+		needed = max(minPlaceholderVisits, placeholderTimes*next)
 	}
-	return ids[0], most >= max(minVisits, manyTimes*next)
+	if visits[others[0]] >= needed {
+		shared = append(shared, others[0])
+	}
+	return shared
 }

@@ -119,7 +119,7 @@ func (h *inheritance) fill(cell func(name string) (any, bool), set func(name str
 	if ungrouped {
 		return
 	}
-	group := schemas.WithoutFraction(schemas.Composed(strings.TrimSpace(parse.CellText(id))))
+	group := schemas.FoldedID(schemas.Composed(parse.CellText(id)))
 	first, seen := h.firsts[group]
 	for i, name := range h.columns {
 		switch v, empty := cell(name); {
@@ -157,7 +157,7 @@ func (c *collection) laterOwners(s *schemas.Schema, file int) (inherited int, ot
 	ids := func(column string) []string {
 		cells := c.files[file].cells(c.column(column).in[file])
 		for i, text := range cells {
-			cells[i] = schemas.WithoutFraction(text)
+			cells[i] = schemas.FoldedID(text)
 		}
 		return cells
 	}

@@ -65,7 +65,7 @@ func (p *profile) items() map[string]int {
 func listFrequentItems(out *Draft, p *profile) {
 	label := out.Schema.LabelColumn()
 	all := label.Categories
-	counts := p.counts()
+	counts := p.idCounts()
 	listed := schemas.BestThatFit(nil, all, func(item string) int { return counts[item] })
 	if len(listed) == len(all) {
 		return

@@ -237,7 +237,7 @@ func (c *collection) draftSchema() (*Draft, error) {
 		c.setSaleNumber(all, out)
 		c.askAboutOwner(all, out)
 	}
-	all.askAboutGuests(out)
+	c.settleGuests(all, out)
 	if err := c.askAboutStatuses(out); err != nil {
 		return nil, err
 	}

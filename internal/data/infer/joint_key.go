@@ -398,7 +398,7 @@ func (p *profile) asKey(c schemas.Column) schemas.Column {
 	c.Key, c.Open = true, false
 	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {
 		var words []string
-		for word, n := range p.counts() {
+		for word, n := range p.idCounts() {
 			if n >= minFrequency(p.values) && p.looksImpersonal(word) {
 				words = append(words, word)
 			}

@@ -145,7 +145,7 @@ func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 		func(c schemas.Column) bool { return c.Name == owner.name })
 	d.Schema.Columns = slices.Insert(d.Schema.Columns, 0, schemas.Column{Name: owner.name, Owner: true,
 		Group: owner.all.group, Inherit: inherits(d, owner.name),
-		Aliases: c.otherNames(owner)})
+		Aliases: c.otherNames(owner), Guests: c.choices.guests()})
 	d.Schema.Complete()
 }
 

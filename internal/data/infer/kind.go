@@ -267,14 +267,19 @@ func (p *profile) asSequence() {
 
 // counts returns the frequency of each value. In a numeric column, 77.0 is counted as 77 and
 // markers such as NA are omitted.
-func (p *profile) counts() map[string]int {
+func (p *profile) counts() map[string]int { return p.countsAs(schemas.WithoutFraction) }
+
+// idCounts is like counts for ids, among which 1.000 is not 1.
+func (p *profile) idCounts() map[string]int { return p.countsAs(schemas.FoldedID) }
+
+func (p *profile) countsAs(fold func(string) string) map[string]int {
 	if !p.fits(schemas.Numeric) {
 		return p.words
 	}
 	counts := map[string]int{}
 	for word, n := range p.words {
 		if !schemas.IsMissingWord(word) {
-			counts[schemas.WithoutFraction(word)] += n
+			counts[fold(word)] += n
 		}
 	}
 	return counts

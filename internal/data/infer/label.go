@@ -284,7 +284,11 @@ func (p *profile) listClasses(rows int, items bool) error {
 	if p.words == nil || p.unique && rows >= fewRows || p.rounded {
 		return fmt.Errorf("expected numbers, or at most %d distinct values that repeat", schemas.MaxNames)
 	}
-	words := slices.SortedFunc(maps.Keys(p.counts()), compareNatural)
+	counts := p.counts()
+	if items || len(p.words) >= minItems { // the classes may become a recommender's items
+		counts = p.idCounts()
+	}
+	words := slices.SortedFunc(maps.Keys(counts), compareNatural)
 	if items {
 		words = p.withoutPersonalItems(words)
 	}

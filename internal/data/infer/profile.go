@@ -39,6 +39,7 @@ type profile struct {
 	// The label's profile omits the values in `pending`. pendingRows counts their rows.
 	pending     []string
 	pendingRows map[string]int
+	guests      []string // the ids that the owner column's profile omits
 
 	checks   validate.Column
 	warnings []validate.Warning // warnings from the file reader
@@ -184,7 +185,7 @@ func (p *profile) observe(text string) {
 	if !isPlain {
 		text = strings.TrimSpace(text)
 	}
-	if text == "" || p.probe.IsMissing(text) {
+	if text == "" || p.probe.IsMissing(text) || schemas.IsGuest(p.guests, text) {
 		return
 	}
 	if !isPlain {

@@ -173,7 +173,7 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	receipt, buyer := d.receiptColumn(item), "customer"
 	customer, when := cmp.Or(receipt, d.customerColumn(item)), d.orderColumn(item)
 	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
-		Owner: true, Required: true}
+		Owner: true, Required: true, Guests: d.choices.guests()}
 	if receipt != nil {
 		buyer, out.Remarks = receipt.name, append(out.Remarks, receipt.asReceipt())
 	}
@@ -190,7 +190,7 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 // ignores the other columns.
 func (d *drafter) takeLog(item, visitor, when *profile, used []*profile, out *Draft) {
 	item.asItem()
-	if n := len(item.counts()) - len(item.column.Categories); n > 0 {
+	if n := len(item.idCounts()) - len(item.column.Categories); n > 0 {
 		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(n), "item looks like personal data "+
 			"and is", "items look like personal data and are")+" not listed")
 	}

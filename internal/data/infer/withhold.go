@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -73,13 +74,16 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 		return
 	}
 	var listed, withheld []string
-	covered, counts := 0, p.counts()
+	covered := 0
+	asIDs := p.idCounts()
+	asCategories := p.counts()
 	for _, value := range column.Categories {
 		// An import rejects a class such as None unless it is listed. The words for a purchase come
 		// from the caller or from a fixed vocabulary.
 		if label && schemas.IsMissingWord(value) || schemas.Lists(column.Purchase, value) ||
 			p.mayDisclose(value, counter.count(p, value), MinDraftOwners, label) {
-			listed, covered = append(listed, value), covered+counts[value]
+			listed = append(listed, value)
+			covered += cmp.Or(asIDs[value], asCategories[value])
 		} else {
 			withheld = append(withheld, value)
 		}

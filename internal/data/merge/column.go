@@ -197,6 +197,11 @@ func (m *merger) combine(out *schemas.Column, u use) {
 			"must join with --zone", out.Zone)
 	}
 	out.Max, out.Length = max(out.Max, u.Max), max(out.Length, u.Length)
+	if out.Owner && !slices.Equal(out.Guests, u.Guests) {
+		out.Guests = schemas.JoinGuests(out.Guests, u.Guests)
+		m.warn("column %s: the drafts differ in their ids for guests, and all parties will read %s as "+
+			"guests", out.Name, schemas.QuotedList(out.Guests))
+	}
 	out.Remarks = out.Remarks || u.Remarks
 	out.Counter = out.Counter || u.Counter
 	schemas.AddTimesOfDay(out, u.TimeOfDay)

@@ -49,7 +49,7 @@ func AttributeName(spelled string) string {
 
 // Value returns the form in which the values of attributes are compared.
 func Value(spelled string) string {
-	value := strings.ToLower(schemas.FoldedID(schemas.Composed(spelled)))
+	value := strings.ToLower(schemas.WithoutFraction(schemas.FoldedID(schemas.Composed(spelled))))
 	levels := strings.Split(value, ">")
 	for i := range levels {
 		levels[i] = strings.TrimSpace(levels[i])

@@ -109,6 +109,7 @@ func essence(c Column) Column {
 	c.Counter = false
 	c.TimeOfDay = nil
 	c.Count = false
+	c.Guests = nil
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
 	}

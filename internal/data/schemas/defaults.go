@@ -29,6 +29,7 @@ func (s *Schema) Complete() {
 		composeAll(c.NoneOf)
 		composeAll(c.Pending)
 		composeAll(c.Purchase)
+		composeAll(c.Guests)
 		c.complete()
 		c.Required = c.Required || c.Kind == Text && c.Name == s.Label
 	}

@@ -1,7 +1,6 @@
 package schemas
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"unicode"
@@ -18,13 +17,51 @@ func SingleSpaced(text string) string {
 }
 
 // FoldedID returns the spelling of an id that a schema with FoldIDs hashes: 77 for 77.0 or 77,0,
-// and words with single spaces.
-func FoldedID(id string) string { return WithoutFraction(SingleSpaced(strings.TrimSpace(id))) }
+// and words with single spaces. An AmbiguousID stays as it is.
+func FoldedID(id string) string {
+	id = SingleSpaced(strings.TrimSpace(id))
+	if AmbiguousID(id) {
+		return id
+	}
+	return WithoutFraction(id)
+}
 
-// AmbiguousID reports whether an id such as 1.000 may mean either 1 or 1000.
+// FoldedWord is like FoldedID for a value of column c. A category is no id, so it reads 1.000 as 1.
+func FoldedWord(c *Column, text string) string {
+	if c.Kind == Category {
+		return WithoutFraction(FoldedID(text))
+	}
+	return FoldedID(text)
+}
+
+// AmbiguousID reports whether a trimmed id is like 1.000 or 1,000, which may mean either 1 or 1000.
+// Such an id is never read as another one.
 func AmbiguousID(id string) bool {
-	whole, padded := strings.CutSuffix(strings.TrimSpace(id), ".000")
-	return padded && IsInteger(whole) && len(whole) <= 3 && whole[0] > '0'
+	head, padded := strings.CutSuffix(id, "000")
+	if !padded || len(head) < len("1.") || len(head) > len("999.") {
+		return false
+	}
+	whole := head[:len(head)-1]
+	separator := head[len(head)-1]
+	return (separator == '.' || separator == ',') && IsInteger(whole) && whole[0] > '0'
+}
+
+// PaddedTwins returns the other ids that may name the same customer or session as a trimmed id, but
+// are not read as it: 1.000 and 1,000 for 1, and 1 for those. It returns nil for most ids.
+func PaddedTwins(id string) []string {
+	bare, isSession := strings.CutPrefix(id, SessionPrefix)
+	bare = FoldedID(bare)
+	prefix := ""
+	if isSession {
+		prefix = SessionPrefix
+	}
+	switch {
+	case AmbiguousID(bare):
+		return []string{prefix + bare[:len(bare)-len(".000")]}
+	case AmbiguousID(bare + ".000"):
+		return []string{prefix + bare + ".000", prefix + bare + ",000"}
+	}
+	return nil
 }
 
 // FoldsIDs reports whether column c hashes the FoldedID of a cell.
@@ -54,30 +91,4 @@ func (v *Values) withFoldedIDs() *Values {
 		}
 	}
 	return &out
-}
-
-// MayGroupThousands reports whether a trimmed id is ambiguous, and column c does not list it.
-func MayGroupThousands(c *Column, id string) bool {
-	return AmbiguousID(id) && !slices.Contains(c.Categories, id)
-}
-
-// checkThousands rejects a request's id such as "1.000" if it would be read as 1. A JSON number is
-// not ambiguous.
-func (s *Schema) checkThousands(c *Column, v *Values) error {
-	if !FoldsIDs(s, c) && (c.Kind != ID || len(c.Categories) == 0) {
-		return nil
-	}
-	for k := range max(len(v.Texts), len(v.Mixed)) {
-		var id string
-		if v.Texts != nil {
-			id = v.Texts[k]
-		} else {
-			id, _ = v.Mixed[k].(string)
-		}
-		if MayGroupThousands(c, strings.TrimSpace(id)) {
-			return inputError(k, c.Name, errors.New("this id ends in .000, but the point may separate "+
-				"thousands; send ids without separators or decimals"))
-		}
-	}
-	return nil
 }

@@ -82,14 +82,14 @@ func (c *Column) notListed(text string) error {
 }
 
 // listed returns the index of text in the column's categories, or -1. A text that is not listed
-// also matches its FoldedID.
+// also matches its FoldedWord.
 func (c *Column) listed(text string) int {
 	i := indexOf(c.Categories, text)
 	if i < 0 && !plainText(text) {
 		i = slices.IndexFunc(c.Categories, func(word string) bool { return sameWord(word, text) })
 	}
 	if i < 0 {
-		if folded := FoldedID(text); folded != text {
+		if folded := FoldedWord(c, text); folded != text {
 			return slices.Index(c.Categories, folded)
 		}
 	}

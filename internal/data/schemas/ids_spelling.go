@@ -18,14 +18,19 @@ const (
 	WithComma                 // 77,0
 )
 
-// SpellingOf returns the spelling of a trimmed id, as far as it matters to the hash in column c. A
-// column of kind Key always reads 77.0 as 77.
+// SpellingOf returns the spelling of a trimmed id, as far as it matters to the value in column c. A
+// column of kind Key always reads 77.0 as 77, and a list of ids also 77,0. Version 6 read 77.000 as
+// 77 in both, so that spelling may not match their stored rows.
 func SpellingOf(c *Column, id string) Spelling {
 	switch {
 	case IsInteger(id):
 		return AsInteger
 	case WithoutFraction(id) == id:
 		return NoNumber
+	case AmbiguousID(id):
+		return WithPoint
+	case len(c.Categories) > 0:
+		return AsInteger
 	case strings.Contains(id, ","):
 		return WithComma
 	case c.Kind == Key:
@@ -68,6 +73,11 @@ type Spellings struct {
 
 // HashesSpelling reports whether the hashes in column c depend on the Spelling.
 func HashesSpelling(s *Schema, c *Column) bool { return HashesIDs(c) && !s.FoldIDs }
+
+// SpellingMatters is like HashesSpelling, but also covers a list of ids; see SpellingOf.
+func SpellingMatters(s *Schema, c *Column) bool {
+	return !s.FoldIDs && (c.Kind == Key || c.named())
+}
 
 // IsInteger reports whether a trimmed id is written like 77 or -77.
 func IsInteger(id string) bool {

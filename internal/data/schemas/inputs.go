@@ -127,9 +127,6 @@ func (s *Schema) ReadInputs(
 			ends = append(ends, endInput{i, *column})
 			continue
 		}
-		if err := s.checkThousands(&s.Columns[i], column); err != nil {
-			return nil, err
-		}
 		column, err := s.numbered(&s.Columns[i], column, unseen)
 		if err != nil {
 			return nil, err

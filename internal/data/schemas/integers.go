@@ -65,7 +65,7 @@ func WithoutFraction(text string) string {
 		return whole
 	}
 	whole, zeros, found := strings.Cut(text, ",")
-	if found && zeros != "000" && strings.Trim(zeros, "0") == "" && IsInteger(whole) {
+	if found && !AmbiguousID(text) && strings.Trim(zeros, "0") == "" && IsInteger(whole) {
 		return whole
 	}
 	return text

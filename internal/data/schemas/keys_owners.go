@@ -80,13 +80,14 @@ func (c *Column) checkKeyColumn(label bool) error {
 }
 
 // readKey hashes the text of a key column, and stores the hash in the given slice. "77" and "77.0"
-// have the same hash.
+// have the same hash, but "77.000" has its own; see AmbiguousID.
 func (c *Column) readKey(text string, into []float64) error {
 	whole, plain := withoutPoint(text)
 	switch {
 	case text == "":
 		setMissing(into)
 		return nil
+	case AmbiguousID(text):
 	case plain:
 		text = whole
 	case WrittenAsFloat(text):

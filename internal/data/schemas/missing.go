@@ -67,12 +67,6 @@ func (c *Column) unknown(text string) (float64, error) {
 	return math.NaN(), nil
 }
 
-// NamesNobody reports whether a trimmed cell of an owner column has a marker such as NA instead of
-// an id. The marker is an ordinary value if the column lists it or is part of the key.
-func NamesNobody(c *Column, text string) bool {
-	return c.Owner && !c.Key && IsMissingWord(text) && !slices.Contains(c.Categories, text)
-}
-
 // IsBoolean reports whether text is a valid value for a boolean column.
 func IsBoolean(text string) bool {
 	return text != "" && FromText(&Column{Kind: Boolean}, text, make([]float64, 1)) == nil

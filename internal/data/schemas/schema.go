@@ -189,6 +189,9 @@ type Column struct {
 	Entity bool `json:"entity,omitempty"`
 	// FromHistory marks a feature that Schema.History adds to a job's schema. Tables do not store it.
 	FromHistory bool `json:"fromHistory,omitempty"`
+	// Guests lists the ids in an owner column that stand for all guests, such as "guest" or "0". They
+	// are read as missing values, in any letter case.
+	Guests []string `json:"guests,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -294,7 +297,8 @@ func (s *Schema) validate(grownFrom *Schema) error {
 					c.Name)))
 		}
 		seen[c.Name] = true
-		err := cmp.Or(c.validate(), s.checkListedIDs(i, grownFrom), c.checkKeyColumn(c.Name == s.Label))
+		err := cmp.Or(c.validate(), s.checkListedIDs(i, grownFrom), c.checkKeyColumn(c.Name == s.Label),
+			c.checkGuests())
 		if err != nil {
 			return columnError(i, fmt.Errorf("schema %s: column %s: %w", s.Name, c.Name, err))
 		}

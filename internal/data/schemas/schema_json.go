@@ -20,7 +20,7 @@ var schemaKeys = []string{
 	"baskets", "quantity", "cancelled", "shareable", "testSplit", "splitBy",
 	"history", "number", "horizon", "step", "entity", "fromHistory", "logPredictions",
 	"noneOf", "pending", "replaceGroups", "remarks", "session", "event", "purchase", "search",
-	"totals", "plans", "count", "bits", "percent", "foldIds",
+	"totals", "plans", "count", "bits", "percent", "foldIds", "guests",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

@@ -47,11 +47,8 @@ func (ch *Checker) NextRow() { ch.row++ }
 // Text records the raw text of a field that was parsed as x. It returns an error if the field is an
 // amount in a different unit than the rest of the column.
 func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error {
-	if schemas.HashesSpelling(ch.schema, c) && x > 0 {
+	if schemas.SpellingMatters(ch.schema, c) && x > 0 {
 		ch.columns[k].spelling.observe(*ch.Line, c, strings.TrimSpace(text), ch.review.Past[c.Name])
-	}
-	if dropsFractions(ch.schema, c) {
-		ch.columns[k].thousands.observe(*ch.Line, c, strings.TrimSpace(text))
 	}
 	switch {
 	case Identifies(c) && !ch.NoIDs:

@@ -14,7 +14,6 @@ type Column struct {
 	ids         ids
 	percentages percentages
 	spelling    spelling
-	thousands   thousands
 	duration    durationLabel
 
 	missing   int  // number of rows in which the value is missing
@@ -121,7 +120,7 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 		warning = jump
 	}
 	for _, w := range []*Warning{warning, negative, c.ids.check(past, asIs, &note),
-		c.thousands.check(), c.spelling.check(past, asIs, &note)} {
+		c.spelling.check(past, asIs, &note)} {
 		if w != nil {
 			w.Column = name
 			all = append(all, *w)

@@ -162,9 +162,11 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	}
 	others := "earlier imports"
 	if len(known) == 0 && len(names) > 0 {
-		known, others = names[:1], "earlier values"
+		known = names[:1]
+		others = "earlier values"
 		if usual := slices.Index(u.counts[:], slices.Max(u.counts[:])); usual > 0 {
-			known, others = u.names[usual:usual+1], "most other values"
+			known = u.names[usual : usual+1]
+			others = "most other values"
 		}
 	}
 	for i, name := range names {

@@ -62,6 +62,9 @@ func (ids Identifiers) Rows(table *schemas.Schema, n int) (*schemas.Schema, []sc
 		value := make([]float64, to-from)
 		for i := 0; len(texts) == n && i < n; i++ {
 			text := texts[i]
+			if schemas.NamesNobody(&table.Columns[k], text) {
+				continue
+			}
 			if schemas.FoldsIDs(table, &table.Columns[k]) {
 				text = schemas.FoldedID(text)
 			}

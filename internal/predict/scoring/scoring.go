@@ -46,8 +46,8 @@ func Describe(m *model.Model) Model {
 }
 
 // WithCellOptions returns a copy of a release's schema that reads cells as a node's table does. The
-// copy has the table's time zone, counter and times of day, and its rules for the spelling of ids
-// and categories (see FoldsAllCategories). No categories or other data are copied from the table.
+// copy has the table's time zone, counter, times of day and ids for guests, and its rules for the
+// spelling of ids and categories (see FoldsAllCategories). No categories or other data are copied.
 func WithCellOptions(release, table *schemas.Schema) *schemas.Schema {
 	if schemas.HasCounter(table) && !schemas.HasParts(release) {
 		release = schemas.WithCounter(release)
@@ -58,11 +58,14 @@ func WithCellOptions(release, table *schemas.Schema) *schemas.Schema {
 	s.FoldIDs = table.FoldIDs
 	s.Columns = slices.Clone(s.Columns)
 	for _, c := range table.Columns {
-		if c.TimeOfDay == nil {
+		if c.TimeOfDay == nil && !c.Owner {
 			continue
 		}
 		if k := schemas.ColumnIndex(&s, c.Name); k >= 0 {
 			schemas.AddTimesOfDay(&s.Columns[k], c.TimeOfDay)
+			if s.Columns[k].Owner {
+				s.Columns[k].Guests = c.Guests
+			}
 		}
 	}
 	return &s

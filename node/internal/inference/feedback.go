@@ -111,9 +111,6 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
 			m.Schema.Name)
 	}
-	if f.Outcome, err = withoutMarkers(f.Outcome, table); err != nil {
-		return nil, err
-	}
 	zoneless, err := f.fillStarts(own, examples)
 	if err != nil {
 		return nil, err

@@ -427,7 +427,6 @@ func readRows(
 			return nil, err
 		}
 	}
-	in.clearMarkers(columns)
 	s = in.format.apply(s)
 	if in.itemList != "" {
 		s = in.guests.Get(s, func() *schemas.Schema { return withGuests(s) })

@@ -123,8 +123,8 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 		o.Zone = "+" + o.Zone[1:]
 	}
 	// A table's stored format options, such as its date format, describe the files that are usually
-	// imported into it. A JSON body comes from a different program, so only the markers for missing
-	// values apply to it.
+	// imported into it. A JSON body comes from a different program, so those options must not be
+	// applied to it.
 	start := bytes.TrimLeft(body, "\ufeff \t\r\n")
 	src.Unrelated = bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("["))
 	if o.AsIs = given.Has("as_is") && asIs != "false"; o.AsIs && asIs != "" && asIs != "true" {

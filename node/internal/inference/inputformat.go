@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/scoring"
-	"choir.example/node/store"
 )
 
 // inputFormat makes a node parse prediction requests in the same way as the rows that its table
@@ -15,7 +14,6 @@ import (
 type inputFormat struct {
 	table     *schemas.Schema
 	spellings func() schemas.Spellings // a function, because each import may change them
-	markers   func() ([]string, error)
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
@@ -33,20 +31,6 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 		z.to = scoring.WithCellOptions(s, z.table)
 	}
 	return z.to
-}
-
-// clearMarkers replaces the table's markers for missing values in the values of the inputs.
-func (in inputs) clearMarkers(columns []schemas.Values) {
-	if in.format == nil {
-		return
-	}
-	// A prediction must not fail because its table cannot be read.
-	markers, _ := in.format.markers()
-	for i, t := range in.tensors {
-		if t.Name != in.itemList {
-			columns[i] = schemas.WithoutMarkers(columns[i], markers)
-		}
-	}
 }
 
 // checkSpelling rejects a request whose hashed ids are written differently from the table's.
@@ -84,7 +68,7 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	in = withoutIgnored(in, table.Schema(), m.model.Schema)
 	in.format = m.format.Load()
 	if own := table.InputSchema(); in.format == nil || in.format.table != own {
-		in.format = &inputFormat{table: own, spellings: table.Spellings, markers: table.Markers}
+		in.format = &inputFormat{table: own, spellings: table.Spellings}
 		m.format.Store(in.format)
 	}
 	return in
@@ -127,14 +111,4 @@ func (s *Server) ignored(m *release) []string {
 	})
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// withoutMarkers returns a feedback's outcome with null in place of the table's markers for missing
-// values.
-func withoutMarkers(outcome any, table *store.Store) (any, error) {
-	markers, err := table.Markers()
-	if list, several := outcome.([]any); several {
-		return schemas.WithoutMarkers(schemas.Values{Mixed: list}, markers).Mixed, err
-	}
-	return schemas.WithoutMarkers(schemas.Values{Mixed: []any{outcome}}, markers).Mixed[0], err
 }

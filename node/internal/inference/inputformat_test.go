@@ -46,9 +46,7 @@ func TestRequestsRefuseWhatImportsRefuse(t *testing.T) {
 		{"at", "2020-01-05 10:00:00 CET", "is in CET, but would be read in America/New_York"},
 		{"at", "2020-01-05 10:00:00 EST", ""},
 		{"at", "2020-07-05 10:00:00 EDT", ""},
-		{"customer", "1.000", "may separate thousands"},
-		{"customer", "1.0", ""},
-		{"customer", "1234.000", ""},
+		{"customer", "1.000", ""},
 	} {
 		_, err := s.RowsFromInputs(1, maps.All(map[string][]any{c.input: {c.value}}))
 		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -66,6 +66,21 @@ func (v *interview) askCancelled() (flags []Flag, err error) {
 	return flags, nil
 }
 
+func (v *interview) askGuests() ([]Flag, error) {
+	f := v.finding("guests")
+	if f == nil {
+		return nil, nil
+	}
+	answer, err := v.askAbout(f, question{text: "Which ids stand for guests?", options: f.Proposal,
+		several: true, words: none, proposal: f.Proposal})
+	flags := flagsFor(f.Flag, answer)
+	owner := Flag{"owner", f.Column}
+	if err != nil || slices.Equal(answer, none) || v.Given("owner") || slices.Contains(v.flags, owner) {
+		return flags, err
+	}
+	return append([]Flag{owner}, flags...), nil
+}
+
 func (v *interview) askDelay() ([]Flag, error) {
 	f := v.finding("label-delay")
 	if t := v.current.Table; f == nil && mayHideOpenRows(t) && !v.Given("label-delay") {

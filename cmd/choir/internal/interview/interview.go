@@ -58,8 +58,8 @@ func Run(ctx context.Context, c Config) ([]Flag, error) {
 	}
 	for _, question := range []func() ([]Flag, error){
 		v.askLabel, v.askPending, v.askTime, v.askLateTime, v.askSession, v.askEvent, v.askSearch,
-		v.askKey, v.askGroup, v.askCustomer, v.askDelay, v.askInputs, v.askCancelled,
-		v.askPersonal, v.askAsIs,
+		v.askKey, v.askGroup, v.askCustomer, v.askGuests, v.askDelay, v.askInputs,
+		v.askCancelled, v.askPersonal, v.askAsIs,
 	} {
 		if err := v.settle(question); err != nil {
 			return nil, err

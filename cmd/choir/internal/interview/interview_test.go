@@ -131,3 +131,19 @@ func TestDelayIsAskedIfOpenRowsMayLookFinal(t *testing.T) {
 		}
 	}
 }
+
+func TestGuestsAreNamedWithTheirColumn(t *testing.T) {
+	draft := Draft{Questions: []infer.Question{
+		{Flag: "guests", Column: "card", Proposal: []string{"guest", "-1"}}}}
+	for answer, want := range map[string]string{
+		"\n":     "choir --owner card --guests guest '--guests=-1'",
+		"none\n": "choir --guests none",
+	} {
+		v := &interview{Config: Config{Out: io.Discard, Given: func(string) bool { return false }},
+			current: draft, prompt: prompt{in: bufio.NewReader(strings.NewReader(answer)), out: io.Discard}}
+		flags, err := v.askGuests()
+		if got := Command(nil, flags); err != nil || got != want {
+			t.Errorf("%q: got %s, %v, want %s", answer, got, err, want)
+		}
+	}
+}

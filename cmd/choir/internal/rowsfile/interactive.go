@@ -80,7 +80,7 @@ func (from *SchemaSource) field(flag string) any {
 		"group": &from.Group, "owner": &from.Owner, "keep": &from.Keep, "ignore": &from.Ignore,
 		"kind": &from.Kind, "public-values": &from.PublicValues, "session": &from.Session,
 		"event": &from.Event, "search": &from.Search, "label-delay": &from.LabelDelay,
-		"cancelled": &from.Cancelled, "as-is": &from.Flags.AsIs}[flag]
+		"cancelled": &from.Cancelled, "guests": &from.Guests, "as-is": &from.Flags.AsIs}[flag]
 }
 
 func (from *SchemaSource) has(flag string) bool {

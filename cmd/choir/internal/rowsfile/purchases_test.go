@@ -83,10 +83,19 @@ func TestDraftAsksAboutOneIDForAllGuests(t *testing.T) {
 		"time session user item view|cart"), ",100,", ",guest,")
 	missing := func(id string) string { return `customer_id: the id "` + id + `".*\n.*` }
 	checkDrafts(t, map[string]draftCase{
-		"a word":          {files: log("Guest", 50), refusal: missing("Guest") + "--missing Guest.*--as-is"},
-		"a placeholder":   {files: log("0", 10), refusal: missing("0") + "empty those cells"},
-		"a busy id":       {files: log("500", 2), refusal: missing("500") + "empty those cells"},
-		"a confirmed id":  {files: log("500", 2), asIs: true, want: all("baskets: true")},
+		"a word": {files: log("Guest", 50),
+			refusal: missing("Guest") + "--owner customer_id --guests Guest;.*--guests none"},
+		"a placeholder":            {files: log("0", 10), refusal: missing("0") + "--guests 0"},
+		"a busy id":                {files: log("500", 2), refusal: missing("500") + "--guests 500"},
+		"another finding's answer": {files: log("500", 2), asIs: true, refusal: missing("500")},
+		"a confirmed id": {files: log("500", 2), flags: DraftFlags{Guests: all("none")},
+			want: all("baskets: true"), not: all("guests:")},
+		"a declared id": {files: log("0", 10), flags: DraftFlags{Owner: "customer_id", Guests: all("0")},
+			want: all("baskets: true", `guests: \["0"\]`, "60 rows have no customer")},
+		"no column": {files: log("0", 10), flags: DraftFlags{Guests: all("0")}, refusal: "requires --owner"},
+		"one visit": {files: log("Cash", 1000), want: all("baskets: true")},
+		"a declared id in an event log": {files: all(events),
+			flags: DraftFlags{Owner: "user_id", Guests: all("Guest")}, want: all(`guests: \[Guest\]`)},
 		"a good customer": {files: log("500", 5), want: all("baskets: true")},
 		"customer 0":      {files: log("0", 50), want: all("baskets: true")},
 		"an event log":    {files: all(events), refusal: `user_id: the id "guest"`},
@@ -108,11 +117,39 @@ func TestRiskDraftAsksAboutOneIDForAllGuests(t *testing.T) {
 		}
 		return all(text)
 	}
-	const asked = `customer_id: the id "guest".*\n.*--missing guest`
+	const asked = `customer_id: the id "guest".*\n.*--guests guest`
 	checkDrafts(t, map[string]draftCase{
 		"with history": {files: orders(true), label: "returned", flags: DraftFlags{LabelDelay: "7d"},
 			refusal: asked},
 		"without times": {files: orders(false), label: "returned", refusal: asked},
-		"confirmed":     {files: orders(true), label: "returned", asIs: true, want: all("owner: true")},
+		"confirmed": {files: orders(true), label: "returned", flags: DraftFlags{Guests: all("none")},
+			want: all("owner: true")},
+	})
+}
+
+func TestGuestsLeaveOtherColumnsAlone(t *testing.T) {
+	orders := rows("customer_id,payment,total,returned", 300, func(i int) string {
+		who := fmt.Sprint("C", 100+i%59)
+		if i%5 < 2 {
+			who = []string{"cash", "Cash"}[i%5]
+		}
+		return fmt.Sprintf("%s,%s,%d.5,%v", who, []string{"cash", "card"}[i%2], i%47, i%7 < 2)
+	})
+	checkDrafts(t, map[string]draftCase{
+		"declared": {files: all(orders, strings.ReplaceAll(orders, ".5,", ".25,")), label: "returned",
+			flags: DraftFlags{Owner: "customer_id", Guests: all("cash")},
+			want:  all(`owner: true, guests: \[cash\]`, `categories: \[(card, cash|cash, card)\]`)},
+	})
+}
+
+func TestDraftKeepsTheItem1000ApartFrom1(t *testing.T) {
+	log := sales("customer_id", "sku", func(line int) string {
+		if line%31 == 0 {
+			return "1.000"
+		}
+		return fmt.Sprint(line % 31)
+	})
+	checkDrafts(t, map[string]draftCase{
+		"both": {files: log[:1], want: all(`categories: .*"1\.000"`, `categories: .*"1"`)},
 	})
 }

@@ -33,7 +33,7 @@ type Flags struct {
 	Encoding     string `help:"Encoding of text that is not Unicode, such as windows-1252, gbk or shift_jis." placeholder:"NAME" group:"Data file format:"`
 	Sheet        string `help:"The sheet to read from an .xlsx file. Required if several sheets contain data." placeholder:"NAME" group:"Data file format:"`
 	SkipBad      int    `help:"Skip up to N bad rows. If there are more, the command fails." placeholder:"N" group:"Data validation:"`
-	AsIs         bool   `help:"Accept the file despite validation warnings, such as a sudden change of scale or a row that looks like a total." group:"Data validation:"`
+	AsIs         bool   `help:"Accept the file despite all validation warnings, such as a sudden change of scale or a row that looks like a total. In a draft, also accept every finding whose hint names this flag." group:"Data validation:"`
 }
 
 func (f *Flags) options(format string) dialects.Options {

@@ -154,7 +154,8 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 
 // isMissing reports whether the format options list a trimmed text as a missing value.
 func (f *fieldParser) isMissing(text string) bool {
-	return schemas.IsMarker(f.missing, text)
+	return f.missing != nil &&
+		(slices.Contains(f.missing, text) || slices.Contains(f.missing, schemas.SingleSpaced(text)))
 }
 
 // parseValue parses a string or a JSON value as column k, and extends the schema with new values if

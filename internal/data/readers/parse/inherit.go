@@ -217,7 +217,7 @@ func isTrue(c *schemas.Column, cell any) bool {
 }
 
 // idText returns the form in which the ids of groups and owners are compared.
-func idText(cell any) string { return schemas.WithoutFraction(fieldText(CellText(cell))) }
+func idText(cell any) string { return schemas.FoldedID(fieldText(CellText(cell))) }
 
 // CellText returns a field or a JSON value as text. It returns "" for null.
 func CellText(cell any) string {

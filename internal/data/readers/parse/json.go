@@ -220,6 +220,7 @@ func (f *LineReader) unknownKey(name string) error {
 func (f *LineReader) asText(k int, x float64) bool {
 	c := &f.schema.Columns[k]
 	return c.Kind == schemas.Time || c.Since != "" || c.Open || c.Search ||
+		c.Guests != nil && schemas.IsGuest(c.Guests, strconv.FormatFloat(x, 'f', -1, 64)) ||
 		c.Pending != nil && schemas.IsPending(c, strconv.FormatFloat(x, 'f', -1, 64)) ||
 		k == f.label && c.Kind == schemas.Boolean || len(f.fields.missing) > 0 &&
 		slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))

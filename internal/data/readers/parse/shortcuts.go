@@ -138,7 +138,8 @@ func firstWord(c *schemas.Column) float64 {
 
 // setID reads a key or a hashed id that has only one spelling.
 func (f *tableReader) setID(row schemas.Row, s *shortcut, text string) bool {
-	if text == "" || schemas.IsMissingWord(text) || f.fields.isMissing(text) {
+	if text == "" || schemas.IsMissingWord(text) || f.fields.isMissing(text) ||
+		schemas.IsGuest(s.column.Guests, text) {
 		return false
 	}
 	for _, b := range []byte(text) {

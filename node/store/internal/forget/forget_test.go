@@ -193,19 +193,14 @@ func TestValuesOfRecordsNeverChange(t *testing.T) {
 }
 
 func TestAnAmbiguousIDMatchesOnlyAsItIsSpelt(t *testing.T) {
-	for _, id := range []string{"1.000", "session:1.000"} {
-		if who := named(t, id); len(who) != 1 || who[0] != schemas.HashOwner(id) {
-			t.Errorf("%s has the values %v", id, who)
+	for _, ids := range [][2]string{{"1", "1.000"}, {"1", "1,000"}, {"session:1", "session:1.000"}} {
+		for _, value := range named(t, ids[1]) {
+			if named(t, ids[0]).Has(value) || !Twins(ids[0]).Has(value) {
+				t.Errorf("%s should be a twin of %s", ids[1], ids[0])
+			}
 		}
 	}
-	if !named(t, "1000.000").Has(schemas.HashOwner("1000")) {
+	if !named(t, "1000.000").Has(schemas.HashOwner("1000")) || Twins("1000") != nil {
 		t.Error("1000.000 can only mean 1000")
-	}
-	for _, folds := range []bool{false, true} {
-		s := schemaWith(schemas.Column{Hashed: true})
-		s.FoldIDs = folds
-		if Confuses(s, "1.000") != folds || Confuses(s, "1.0") {
-			t.Errorf("FoldIDs %v: the table is misjudged", folds)
-		}
 	}
 }

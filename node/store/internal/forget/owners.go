@@ -42,26 +42,28 @@ func (p Person) Has(value float64) bool {
 	return found
 }
 
-// wholeNumber matches an integer such as 77. It also matches 77.0, because pandas writes integers
-// in that form if their column has missing values. With decimal commas, it writes 77,0.
-var wholeNumber = regexp.MustCompile(`^(-?\d+)(\.0+)?$`)
+// maxZeros is the number of decimals up to which an erasure tries the spellings of a whole number.
+// pandas writes 77.0 if a column has missing values, and printf writes 77.000000.
+const maxZeros = 6
 
 // Named returns the Person with the given id. An id that starts with schemas.SessionPrefix names a
-// session, as well as any customer whose id is spelt that way. An ambiguous id matches only as it is
-// spelt. The error never contains the id.
+// session, as well as any customer whose id is spelt that way. An id never matches its
+// schemas.PaddedTwins. The error never contains the id.
 func Named(id string) (Person, error) {
 	if id = strings.TrimSpace(id); id == "" {
 		return nil, errors.New("the customer id is empty")
 	}
-	if IsAmbiguous(id) {
-		return Person{schemas.HashOwner(id)}, nil
-	}
-	who := Person{schemas.HashOwner(id), schemas.HashOwner(schemas.FoldedID(id))}
-	if m := wholeNumber.FindStringSubmatch(schemas.FoldedID(id)); m != nil {
-		for _, fraction := range []string{"", ".0", ",0"} {
-			who = append(who, schemas.HashOwner(m[1]+fraction))
+	folded := schemas.FoldedID(id)
+	who := Person{schemas.HashOwner(id), schemas.HashOwner(folded)}
+	if schemas.IsInteger(folded) {
+		for zeros := 1; zeros <= maxZeros; zeros++ {
+			for _, separator := range []string{".", ","} {
+				if padded := folded + separator + strings.Repeat("0", zeros); !schemas.AmbiguousID(padded) {
+					who = append(who, schemas.HashOwner(padded))
+				}
+			}
 		}
-		if n, err := strconv.ParseUint(m[1], 10, 32); err == nil {
+		if n, err := strconv.ParseUint(folded, 10, 32); err == nil {
 			who = append(who, records.NumberedCustomer(float64(n)))
 		}
 	}
@@ -75,22 +77,13 @@ func Named(id string) (Person, error) {
 	return slices.Compact(who), nil
 }
 
-// IsAmbiguous reports whether the id of a customer or session is like 1.000, which may mean 1000.
-func IsAmbiguous(id string) bool {
-	return schemas.AmbiguousID(strings.TrimPrefix(strings.TrimSpace(id), schemas.SessionPrefix))
-}
-
-// Confuses reports whether a table with the schema s may have stored an ambiguous id under another
-// one, such as 1.000 under 1.
-func Confuses(s *schemas.Schema, id string) bool {
-	if !IsAmbiguous(id) {
-		return false
+// Twins returns the Person who has the schemas.PaddedTwins of an id. It is empty for most ids.
+func Twins(id string) (twins Person) {
+	for _, twin := range schemas.PaddedTwins(strings.TrimSpace(id)) {
+		who, _ := Named(twin) // a twin is not empty
+		twins = twins.With(who)
 	}
-	if strings.HasPrefix(strings.TrimSpace(id), schemas.SessionPrefix) {
-		return schemas.SessionColumn(s) != nil
-	}
-	return slices.ContainsFunc(OwnersOf(s),
-		func(c placed) bool { return !c.Hashed || schemas.FoldsIDs(s, c.Column) })
+	return twins
 }
 
 // The parts of an e-mail address that people capitalise.

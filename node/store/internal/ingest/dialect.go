@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
@@ -24,27 +23,6 @@ func (im *Importer) Dialect() (d dialects.Dialect, err error) {
 		return d, err
 	}
 	return d, json.Unmarshal(b, &d)
-}
-
-// savedMarkers caches the markers for missing values in one state of the table.
-type savedMarkers struct {
-	of    *engine.State
-	words []string
-}
-
-// Markers returns the table's saved markers for missing values. Callers must not modify them.
-func (im *Importer) Markers() ([]string, error) {
-	st := im.table.State()
-	if saved := im.markers.Load(); saved != nil && saved.of == st {
-		return saved.words, nil
-	}
-	dialect, err := im.Dialect()
-	if err != nil {
-		return nil, err
-	}
-	words := dialects.Markers(dialect.Missing)
-	im.markers.Store(&savedMarkers{of: st, words: words})
-	return words, nil
 }
 
 // SetDialect replaces the table's saved format options.
@@ -70,18 +48,11 @@ func (im *Importer) formatOptions(src *Source, served bool) (readers.CSV, error)
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
 	how.SetsZone = im.takesFirstFile(src) && (named || !served)
-	if src.Unrelated && !src.batch {
+	if src.Unrelated {
 		return how, nil
 	}
 	dialect, err := im.Dialect()
-	// A marker such as "guest" names nobody, whichever program sends it.
-	cleared := how.Missing != "" && dialects.Markers(how.Missing) == nil
-	if src.batch && dialect.Missing != "" && !cleared {
-		how.Missing = strings.TrimSuffix(dialect.Missing+","+how.Missing, ",")
-	}
-	if !src.Unrelated {
-		how.Earlier = &dialect
-	}
+	how.Earlier = &dialect
 	return how, err
 }
 

@@ -34,7 +34,6 @@ type Importer struct {
 	hashed       hashedCounts
 	batchHistory batchHistory
 	timeSample   atomic.Pointer[timeSample]
-	markers      atomic.Pointer[savedMarkers]
 	vocabularies growth.Vocabularies // shared by all writers
 }
 

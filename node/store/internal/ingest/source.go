@@ -52,8 +52,7 @@ type Source struct {
 	// table's saved format options and time zone, but never changes them.
 	batch bool
 	// Unrelated is true if the rows are not in the format of the table's usual files. The table's
-	// saved format options are then neither used nor changed, but a batch still uses the markers for
-	// missing values.
+	// saved format options are then neither used nor changed.
 	Unrelated bool
 }
 

@@ -26,8 +26,8 @@ type Owned struct {
 	// Colliding lists the tables with an owner column that is hashed to so few values that
 	// different owners share a value. Such a column is not searched.
 	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
-	// Ambiguous lists the tables that may hold the owner under another id, as they store 1.000 as 1.
-	// The rows of that id are not included, because they may be another customer's.
+	// Ambiguous lists the tables that have rows under an id such as 1.000 instead of 1, or the other
+	// way round. Those rows are not included, because they may be another customer's.
 	Ambiguous []string `json:"tables_with_ambiguous_id,omitempty"`
 	// TrainerData is true if the node's external trainer may read its own data, which choir cannot
 	// search. The node sets this field.
@@ -50,6 +50,7 @@ type Owned struct {
 
 	who       forget.Person
 	covered   forget.Person     // who, and that customer's other spellings, sessions and records
+	twins     forget.Person     // see Ambiguous
 	latest    int64             // latest timestamp of the owner's rows
 	late      forget.Tombstones // replaces covered in the result of FindLate
 	suspended bool
@@ -195,13 +196,8 @@ func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, er
 	linked, _ := n.linksOf(ctx, who, nil) // searchAll reports the tables that cannot be read
 	o := &Owned{who: who, covered: linked.all(), Tombstone: n.tombstoneOf(who)}
 	o.suspended = n.Policy.IsSuspended(who)
-	err = n.searchAll(ctx, o, values)
-	for _, t := range o.Tables {
-		if s := o.schemas[t.Name]; s != nil && forget.Confuses(s, id) {
-			o.Ambiguous = append(o.Ambiguous, t.Name)
-		}
-	}
-	return o, err
+	o.twins = forget.Twins(id)
+	return o, n.searchAll(ctx, o, values)
 }
 
 func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {
@@ -266,11 +262,13 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 	logged := pass.SearchPredictions()
 	ids := forget.IdentitiesOf(pass.Schema())
 	predatesOwners, unknown := pass.PredatesOwners()
+	hasTwin := false
 	err := pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
 		if predatesOwners(b, row, m) {
 			found.addOwnerless(b.ImportID)
 		}
-		if !ids.Has(row, table.ProvenanceOf(m), o.covered) {
+		if from := table.ProvenanceOf(m); !ids.Has(row, from, o.covered) {
+			hasTwin = hasTwin || ids.Has(row, from, o.twins)
 			return
 		}
 		logged.Add(row, m.Aliases)
@@ -286,6 +284,9 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 				Waiting: m.Waiting, Values: describer.Values(row)})
 		}
 	})
+	if hasTwin {
+		o.Ambiguous = append(o.Ambiguous, found.Name)
+	}
 	return cmp.Or(err, unknown, o.searchLog(pass, logged.Found(), values))
 }
 

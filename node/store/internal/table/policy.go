@@ -125,11 +125,16 @@ func (p *Policy) link(how func(forget.Tombstones) forget.Tombstones) error {
 	if err := p.UpdateTombstones(how); err != nil {
 		return err
 	}
+	p.SignalLinked()
+	return nil
+}
+
+// SignalLinked sends a value to Linked, unless one is waiting there.
+func (p *Policy) SignalLinked() {
 	select {
 	case p.linked <- struct{}{}:
 	default:
 	}
-	return nil
 }
 
 // OrderErasure stores a tombstone that blocks all rows of a row owner until the erasure is

@@ -105,7 +105,8 @@ func columnDifference(own, want *schemas.Column, who string) string {
 			key == "required" && own.Owner || key == "aliases" || key == "zone" ||
 			key == "counter" || key == "timeOfDay" ||
 			key == "group" || key == "entity" || key == "inherit" || key == "shareable" ||
-			key == "noneOf" || key == "pending" || key == "remarks" || key == "purchase"
+			key == "noneOf" || key == "pending" || key == "remarks" || key == "purchase" ||
+			key == "guests"
 		if !mayGrow && !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
 			return fmt.Sprintf("has %s %v, but the %s expects %v", key, a.Field(i), who, b.Field(i))
 		}

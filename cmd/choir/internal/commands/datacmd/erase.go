@@ -30,8 +30,9 @@ warns if some rows may have been missed, and exits with code 1 if a table cannot
 backups still contain the rows, and federated models do not change. Personal models are destroyed
 and retrained. Tables that are declared with choir data schema --no-customers are skipped.
 
-E-mail addresses match in any case. Rows without a customer are not searched, unless they belong to
-one of the customer's orders. See docs/how-to/retention.md.
+E-mail addresses match in any case. The ids 1 and 1.000 are two customers; if rows of the other one
+remain, the command exits with code 1. Rows without a customer are not searched, unless they belong
+to one of the customer's orders. See docs/how-to/retention.md.
 
 In an event log, --owner also erases the guest events in the customer's sessions. --session erases
 the events of one session that name no customer.
@@ -71,7 +72,8 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"unchanged; the node uses the federated models for predictions until it has retrained its "+
 		"personal models")
 	if len(o.Ambiguous) > 0 {
-		return usererr.WithHint(errors.New("the erasure is partial: "+ambiguousText(o)), ambiguousHint)
+		return usererr.WithHint(errors.New("the erasure is partial: "+c.ambiguousText(o)),
+			c.ambiguousHint())
 	}
 	var reasons, hints []string
 	for _, name := range o.Gaps() {

@@ -102,6 +102,9 @@ func searchShop(
 	if predictions > 0 {
 		parts = append(parts, format.Count(predictions, "stored prediction"))
 	}
+	if len(o.Ambiguous) > 0 {
+		parts = append(parts, "rows under an ambiguous spelling")
+	}
 	ownerless := len(o.Unowned)+len(o.Colliding) > 0 ||
 		slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Ownerless > 0 })
 	return shopSearchResult{strings.Join(parts, " and "), ownerless, o.Err()}

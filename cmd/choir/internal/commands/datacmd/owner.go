@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -107,7 +108,7 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 			strings.Join(o.Skipped, ", "))
 	}
 	if len(o.Ambiguous) > 0 {
-		fmt.Fprintf(w, "%s\n  fix: %s\n", ambiguousText(o), ambiguousHint)
+		fmt.Fprintf(w, "%s\n  fix: %s\n", f.ambiguousText(o), f.ambiguousHint())
 	}
 	for _, gap := range o.Gaps() {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node))
@@ -117,12 +118,20 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 	}
 }
 
-const ambiguousHint = "check with choir data show whose rows the id without .000 has, and use " +
-	"that id or the one without the point"
+func (f ownerFlags) ambiguousText(o *store.Owned) string {
+	return fmt.Sprintf("these tables have rows of the id %s, which may be the same %s or another "+
+		"one, because a separator before 000 may mark thousands: %s", f.twins(), f.noun(),
+		strings.Join(o.Ambiguous, ", "))
+}
 
-func ambiguousText(o *store.Owned) string {
-	return "the id matches only as it is spelt, because its point may separate thousands; these " +
-		"tables may store it without .000, like another customer's: " + strings.Join(o.Ambiguous, ", ")
+func (f ownerFlags) ambiguousHint() string {
+	return fmt.Sprintf("check the id %s with choir data show, and erase it too if it is the same %s",
+		f.twins(), f.noun())
+}
+
+// twins returns the ids that differ from the given one only by three decimals.
+func (f ownerFlags) twins() string {
+	return strings.Join(schemas.PaddedTwins(strings.TrimSpace(cmp.Or(f.Session, f.Owner))), " or ")
 }
 
 // hasSessions reports whether one of the searched tables has a session column.

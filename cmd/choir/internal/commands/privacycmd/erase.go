@@ -88,7 +88,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage("specify either --nodes or --all-nodes",
 			"the same id may identify a different customer in another shop, so list the nodes that you mean")
 	}
-	secret, err := c.packOwnerID()
+	secret, err := c.packOwnerID(t)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []st
 }
 
 // packOwnerID reads the id of the customer or session, and encodes it for sending to the nodes.
-func (c *eraseCommand) packOwnerID() ([]byte, error) {
+func (c *eraseCommand) packOwnerID(t *cli.Terminal) ([]byte, error) {
 	id, file, in := cmp.Or(c.Owner, c.Session), cmp.Or(c.OwnerFile, c.SessionFile), os.Stdin
 	if file != "" {
 		var err error
@@ -196,12 +196,6 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 	if id = strings.TrimSpace(id); c.Session+c.SessionFile != "" && id != "" {
 		prefix = schemas.SessionPrefix
 	}
-	// A node cannot report this, because its answer must not depend on the customer.
-	if schemas.AmbiguousID(strings.TrimPrefix(id, schemas.SessionPrefix)) {
-		return nil, usererr.Usage("the id ends in .000, and its point may separate thousands, so an "+
-			"order could miss the customer or erase another one", "give the id without separators or "+
-			"decimals; if the shop's exports spell it this way, its owner must run choir data erase")
-	}
 	secret, err := ownerid.Pack(prefix + id)
 	if err != nil {
 		return nil, usererr.Usage(err.Error(), "issue a separate order for each customer")
@@ -210,6 +204,11 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 		return nil, usererr.Usage("--reason contains the customer's id, which the audit log would keep "+
 			"permanently",
 			"use a different reason, or omit it")
+	}
+	// A node cannot report this, because its answer must not depend on the customer.
+	if schemas.PaddedTwins(id) != nil {
+		fmt.Fprintln(t.Err, "warning: ids such as 1 and 1.000 are different, because the point may "+
+			"separate thousands; if a shop pads its ids to three decimals, order both spellings")
 	}
 	return secret, nil
 }

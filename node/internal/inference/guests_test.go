@@ -2,37 +2,34 @@ package inference
 
 import (
 	"math"
+	"slices"
 	"testing"
 
-	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
-	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 )
 
-func TestPostsUseTheTablesMarkers(t *testing.T) {
+func TestPostsUseTheTablesGuests(t *testing.T) {
 	s := bareServer(t)
 	schema := sessionsOnlySchema("events")
-	schema.Columns = append(schema.Columns, schemas.Column{Name: "user", Owner: true})
+	schema.Columns = append(schema.Columns,
+		schemas.Column{Name: "user", Owner: true, Guests: []string{"guest", "-1", "a"}})
 	schema.Complete()
 	withTables(t, s, t.TempDir(), schema)
 	table, err := s.deps.tableByName("events")
-	if err == nil {
-		err = table.SetDialect(t.Context(), dialects.Dialect{Missing: "guest"})
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	const event = `{"session":"s","item":"a","user":"guest"}`
-	wantRows(t, s, "events/rows", "", event, 200, `"added":1,`)
-	wantRows(t, s, "events/rows?missing=NA", "", event, 200, `"added":1,`)
+	// The item "a" is no guest.
+	wantRows(t, s, "events/rows", "", `{"session":"s","item":"a","user":"Guest"}`, 200, `"added":1,`)
+	wantRows(t, s, "events/rows", "", `{"session":"s","item":"a","user":-1}`, 200, `"added":1,`)
 	wantRows(t, s, "events/rows?missing=NA", "", "at,session,item,user\n,s,b,guest\n", 200, `"added":1,`)
 	sn := table.Snapshot()
 	defer sn.Close()
 	owner, _ := table.Schema().Place("user")
 	err = sn.Scan(func(row schemas.Row, _ *store.Meta) error {
 		if !math.IsNaN(row[owner]) {
-			t.Error("the marker was stored as a customer")
+			t.Error("a guest was stored as a customer")
 		}
 		return nil
 	})
@@ -41,14 +38,18 @@ func TestPostsUseTheTablesMarkers(t *testing.T) {
 	}
 }
 
-func TestPredictionsAndFeedbackUseTheTablesMarkers(t *testing.T) {
+func TestPredictionsAndFeedbackUseTheTablesGuests(t *testing.T) {
 	s := newBasketShop(t)
 	s.send("900,guest,2026-03-11 10:00,i8,1\n901,guest,2026-03-11 10:00,i9,1\n")
 	nobody := s.ranking("customer=", "")
 	if s.ranking("customer=guest", "") == nobody {
-		t.Fatal("without the marker, guest should be a customer")
+		t.Fatal("until it is listed, guest should be a customer")
 	}
-	s.must(s.deps.Tables.Main().SetDialect(t.Context(), dialects.Dialect{Missing: "NA, guest"}))
+	schema := *s.deps.Tables.Main().Schema()
+	schema.Columns = slices.Clone(schema.Columns)
+	schema.Columns[schemas.ColumnIndex(&schema, "customer")].Guests = []string{"GUEST", "i8"}
+	_, err := s.deps.Tables.SetSchema(schema.Name, &schema)
+	s.must(err)
 	if got := s.ranking("customer=guest", ""); got != nobody {
 		t.Errorf("got %s, want %s", got, nobody)
 	}
@@ -56,8 +57,10 @@ func TestPredictionsAndFeedbackUseTheTablesMarkers(t *testing.T) {
 	if err != nil || taken.Examples != 0 {
 		t.Errorf("feedback: %+v, %v", taken, err)
 	}
-	_, err = s.addFeedback(Feedback{PredictionID: s.offer("customer=c1", "").id, Outcome: "guest"})
-	nodetest.WantError(t, err, "the value is missing")
+	taken, err = s.addFeedback(Feedback{PredictionID: s.offer("customer=c1", "").id, Outcome: "i8"})
+	if err != nil || taken.Examples != 1 {
+		t.Errorf("an outcome that is also an id for guests: %+v, %v", taken, err)
+	}
 }
 
 func TestPostedAbbreviationAsksForTheZoneParameter(t *testing.T) {
