@@ -44,7 +44,7 @@ func (l *life) orderErasure() bool {
 		l.must(err)
 		s.train, s.notes = train, notes
 		l.until("the refusal is listed",
-			func() bool { return l.outstanding(order) == s.name+":cancelled" })
+			func() bool { return l.outstandingAt(s, order) == s.name+":cancelled" })
 		return true
 	}
 	for _, r := range train {
@@ -52,7 +52,7 @@ func (l *life) orderErasure() bool {
 			s.blocked = append(s.blocked, r)
 		}
 	}
-	for i := 0; l.outstanding(order) == s.name+":"; i++ {
+	for i := 0; l.outstandingAt(s, order) == s.name+":"; i++ {
 		l.wait()
 		if i == 6 {
 			l.failf(rulePrinted, "%s is outstanding", l.outstanding(order))
@@ -60,7 +60,7 @@ func (l *life) orderErasure() bool {
 	}
 	left, err := s.node.ShowOwner(l.t.Context(), fmt.Sprint(gone.customer))
 	l.must(err)
-	answer := l.outstanding(order)
+	answer := l.outstandingAt(s, order)
 	if left.Count() > 0 || answer == "" && len(left.Gaps()) > 0 ||
 		answer != "" && answer != s.name+":partial" {
 		l.failf(rulePrinted, "%q has signed, and keeps %d rows and the gaps %v", answer, left.Count(),
@@ -103,6 +103,16 @@ func (l *life) outstanding(order uint64) string {
 		}
 	}
 	return strings.Join(texts, " ")
+}
+
+// outstandingAt is like outstanding for an order to one shop. It omits the shop's lost machines,
+// which stay outstanding because they may still hold the rows.
+func (l *life) outstandingAt(s *lifeShop, order uint64) string {
+	isLost := func(text string) bool {
+		name, moved := strings.CutSuffix(text, ":moved")
+		return moved && slices.Contains(s.lost, name)
+	}
+	return strings.Join(slices.DeleteFunc(strings.Fields(l.outstanding(order)), isLost), " ")
 }
 
 func (l *life) until(what string, holds func() bool) {

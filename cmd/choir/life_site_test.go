@@ -79,6 +79,7 @@ type lifeShop struct {
 	notes             []int64      // customers of the rows in the shop's second table
 	pinned            time.Time    // when the owner began to require masks; zero if never
 	moved             time.Time    // when the shop moved to its machine; zero if it did not
+	lost              []string     // names of the shop's lost machines
 	alone             bool         // true if the shop trains local models
 	replaced          []string     // values that corrections have overwritten
 	withholds         bool         // true if the shop's schema marks no column as shareable

@@ -94,6 +94,7 @@ func (l *life) loseMachine() bool {
 		erased, lost := l.eraseAt(s), s.name
 		l.choir("cluster revoke %s --yes", lost)
 		m.machine(to).stop()
+		s.lost = append(s.lost, lost)
 		s.name, s.moved = to, time.Time{}
 		l.choir("data restore --trust-log "+flags, to)
 		alerts := func() string { return l.choir("node status --config ./%s.yaml", to) }
