@@ -115,6 +115,7 @@ func TestPublicTablesKeepTheirValidInputs(t *testing.T) {
 				c := &Command{Label: label}
 				if e.file == sales { // a forecast uses such inputs only if they are declared as plans
 					c.Keep = []string{"discount", "holiday", "campaign"}
+					c.AsIs = true // days without a row take the series' previous plans
 				}
 				_, r := e.check(t, c, label)
 				if r == nil && label == "item" { // a purchase history has no inputs to check
@@ -142,7 +143,10 @@ func TestDataCoLosesOnlyItsLateColumns(t *testing.T) {
 		"Order Status", shipped}
 	days, elapsed, fraud := &Command{Label: late[0]}, &Command{Label: shipped},
 		&Command{Label: "Order Status"}
-	elapsed.Since, fraud.Positive = ordered, "SUSPECTED_FRAUD"
+	elapsed.Since = ordered
+	elapsed.LabelDelay = "7d"
+	fraud.Positive = "SUSPECTED_FRAUD"
+	fraud.Pending = []string{"none"}
 	for _, c := range []*Command{days, elapsed, fraud} {
 		t.Run(c.Label, func(t *testing.T) {
 			c.Encoding = "windows-1252"
