@@ -102,6 +102,8 @@ type Node struct {
 	visit      atomic.Pointer[visit]              // nil unless Work is in progress
 	cancelPoll atomic.Pointer[context.CancelFunc] // interrupts the current poll
 	stopTasks  atomic.Pointer[context.CancelFunc] // ends participate
+	// awaitedPoll is closed after the reply to the next poll. It is nil unless SendProposals waits.
+	awaitedPoll atomic.Pointer[chan struct{}]
 }
 
 // New opens the directory of an enrolled node. Call Close to release its files and ports.

@@ -65,7 +65,11 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	n.cancelPoll.Store(&cancel)
+	awaited := n.awaitedPoll.Load()
 	req := n.pollRequest(finished)
+	if awaited != nil {
+		req.WaitMs = uint64(minPoll.Milliseconds())
+	}
 	// Skip the poll if a masked update is already waiting to be uploaded. An update that becomes
 	// ready after the call to beforePoll cancels the poll. This check catches an update that became
 	// ready earlier.
@@ -80,7 +84,31 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	}
 	n.worker.AckPoll()
 	n.handlePollReply(ctx, req, reply)
+	if awaited != nil && n.awaitedPoll.CompareAndSwap(awaited, nil) {
+		close(*awaited)
+	}
 	return &pollResult{req, reply}
+}
+
+// SendProposals searches the tables for new values of shareable columns, and waits until a
+// coordinator has received them. A running node sends them without this call, which is for
+// simulations that skip time. Calls must not overlap.
+func (n *Node) SendProposals(ctx context.Context) error {
+	n.trainer.Columns.RefreshProposals(ctx)
+	if len(n.trainer.Columns.Proposals()) == 0 {
+		return ctx.Err()
+	}
+	answered := make(chan struct{})
+	n.awaitedPoll.Store(&answered)
+	if cancel := n.cancelPoll.Load(); cancel != nil {
+		(*cancel)()
+	}
+	select {
+	case <-answered:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // dropEndedJobs removes the cached data of jobs that the poll reply lists as ended. It does nothing

@@ -23,6 +23,9 @@ const proposalInterval = time.Second
 // proposer holds the values that the node proposes for the schemas of its jobs. Nothing is saved.
 type proposer struct {
 	wake chan struct{}
+	// scanning is held during scans, so that an older result never replaces a newer one. Lock it
+	// before mu.
+	scanning sync.Mutex
 
 	mu       sync.Mutex // guards the fields below
 	allowed  []*choirv1.ShareableColumns
@@ -135,18 +138,10 @@ func (w *Watch) DescribeProposals() (lines []string) {
 func (w *Watch) runProposals(ctx context.Context, paused func() bool) {
 	var announced []*choirv1.ValueProposal
 	same := func(a, b *choirv1.ValueProposal) bool { return proto.Equal(a, b) }
+	isDue := func(s proposalSource, last *valueScan) bool { return s.needsScan(last) && !paused() }
 	for p := &w.proposer; ctx.Err() == nil; {
-		sources, last := w.proposalSources()
-		scans := map[string]*valueScan{}
-		for _, source := range sources {
-			scan := last[source.job.Job]
-			if source.needsScan(scan) && !paused() {
-				scan = source.scan(ctx)
-			}
-			scans[source.job.Job] = scan
-		}
+		sources := w.scanSources(ctx, isDue)
 		p.mu.Lock()
-		p.scans = scans
 		onChange := p.onChange
 		p.mu.Unlock()
 		if now := w.Proposals(); onChange != nil && !slices.EqualFunc(now, announced, same) {
@@ -154,7 +149,7 @@ func (w *Watch) runProposals(ctx context.Context, paused func() bool) {
 			onChange()
 		}
 		var tick <-chan time.Time
-		if len(sources) > 0 {
+		if sources > 0 {
 			tick = time.After(proposalInterval)
 		}
 		select {
@@ -163,6 +158,31 @@ func (w *Watch) runProposals(ctx context.Context, paused func() bool) {
 		case <-tick:
 		}
 	}
+}
+
+// RefreshProposals searches the tables for new values now, instead of when Run next would.
+func (w *Watch) RefreshProposals(ctx context.Context) {
+	w.scanSources(ctx, func(proposalSource, *valueScan) bool { return true })
+}
+
+// scanSources scans the sources that are due, and returns the number of all sources.
+func (w *Watch) scanSources(ctx context.Context, isDue func(proposalSource, *valueScan) bool) int {
+	p := &w.proposer
+	p.scanning.Lock()
+	defer p.scanning.Unlock()
+	sources, last := w.proposalSources()
+	scans := map[string]*valueScan{}
+	for _, source := range sources {
+		scan := last[source.job.Job]
+		if isDue(source, scan) {
+			scan = source.scan(ctx)
+		}
+		scans[source.job.Job] = scan
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.scans = scans
+	return len(sources)
 }
 
 func (s proposalSource) needsScan(last *valueScan) bool {

@@ -65,7 +65,11 @@ func (f *Fleet) Submit(ctx context.Context) (Activity, error) {
 
 // NextDay advances the clock by one day and waits until the job is idle again.
 func (f *Fleet) NextDay(ctx context.Context) (Activity, error) {
-	f.SkipDay()
+	skipped, err := f.collectProposals(ctx)
+	if err != nil {
+		return Activity{}, err
+	}
+	f.skip(Day - skipped)
 	return f.Wait(ctx)
 }
 
@@ -77,6 +81,7 @@ func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	defer context.AfterFunc(f.Healthy(), func() { cancel(context.Cause(f.Healthy())) })()
 	a, err := f.watch(ctx)
 	if err == nil {
+		f.nextRun = time.UnixMilli(a.Status.NextRunMs)
 		if a.Status.Release > f.LatestRelease {
 			f.LatestRelease, a.Release = a.Status.Release, a.Status.Release
 		}

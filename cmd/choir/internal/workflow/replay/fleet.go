@@ -31,6 +31,7 @@ type Fleet struct {
 
 	LatestRelease uint64               // newest release when Wait last returned
 	lastAttempt   *choirv1.RoundStatus // the job's latest round attempt, or nil
+	nextRun       time.Time            // when the job was next due as Wait last returned
 }
 
 // Member is a node of a fleet.
@@ -129,8 +130,10 @@ func (f *Fleet) Close() error { return errors.Join(f.Federation.Close(), os.Remo
 func (f *Fleet) Now() time.Time { return time.Now().Add(time.Duration(f.clockOffset.Load())) }
 
 // SkipDay advances the clock by a day.
-func (f *Fleet) SkipDay() {
-	f.clockOffset.Add(int64(Day))
+func (f *Fleet) SkipDay() { f.skip(Day) }
+
+func (f *Fleet) skip(d time.Duration) {
+	f.clockOffset.Add(int64(d))
 	f.ClockChanged()
 }
 
