@@ -37,3 +37,31 @@ func TestFileInAnotherZoneThanTheRowsItOverlaps(t *testing.T) {
 	e.file(salesOn(" H:00", 20))
 	must(t, load(salesOn(" H:30", 20, 21), "+00:30", ""))
 }
+
+func TestLaterZoneDoesNotRelabelVersion6(t *testing.T) {
+	e := timedSales(t, false)
+	e.file(salesOn(" 10:30", 20))
+	e.dropClocks()
+	e.wantAdded(5, "Asia/Shanghai", salesOn(" H:30", 25))
+	e.wantRefused("", salesOn(" 10:30", 20, 21), "time zone Asia/Shanghai", "were read in UTC")
+}
+
+func TestZoneMayChangeIfNoRowRepeats(t *testing.T) {
+	for _, exports := range []records.Exports{"", records.Complete} {
+		e := timedSales(t, false)
+		e.file(strings.ReplaceAll(salesOn(" H:30", 20), " 15:", " 19:"))
+		src := Source{Name: "next.csv", Exports: exports}
+		src.CSV.Zone = "Asia/Shanghai"
+		next := strings.ReplaceAll(salesOn(" H:30", 21), " 11:", " 01:")
+		done, err := e.Import(t.Context(), strings.NewReader(next), src)
+		if err != nil || done.Added != 5 || done.Removed != 0 {
+			t.Errorf("exports %q: %s, %v", exports, done, err)
+		}
+	}
+
+	// The next day's rows would overwrite those with the same time in their key.
+	s := shopTables["series"]
+	e := newEventTable(t, s.schema(t))
+	e.file(s.export(0, 23, localForm))
+	e.wantRefused("+08:00", s.export(24, 47, localForm), "were read in UTC")
+}

@@ -206,6 +206,110 @@ func TestRecurringValuesAreNoShift(t *testing.T) {
 	}
 }
 
+func TestShiftOfRecurringValuesIsFound(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	prices := make([]int, 72)
+	for n := range prices {
+		prices[n] = random.IntN(4)
+	}
+	s := shopTables["sales"]
+	s.values = func(n int) string { return fmt.Sprint(prices[n], ",true") }
+	e := newEventTable(t, s.schema(t))
+	e.file(s.export(0, 47, offsetForm))
+	e.wantRefused("", s.export(0, 71, localForm), "8h later")
+}
+
+// The exports gain offsets one night, and the zone of the earlier ones was right.
+func TestRecurringValuesMayChangeTheirForm(t *testing.T) {
+	s := shopTables["series"]
+	s.values = func(n int) string { return fmt.Sprint("north,", max(0, 6-max(n%24-12, 12-n%24))) }
+	e := newEventTable(t, s.schema(t))
+	e.wantAdded(24, "+08:00", s.export(0, 23, localForm))
+	e.wantAdded(24, "", s.export(24, 47, offsetForm))
+}
+
+// sendUndated reports an outcome for a prediction that had a price, but no time.
+func (e *eventTable) sendUndated(predicted time.Time, price, paid float64) (Taken, error) {
+	return e.AddOutcomes([]Outcome{{ID: fmt.Sprint("p", predicted.Unix()), Predicted: predicted.Unix(),
+		Rows: []schemas.Row{{math.NaN(), price, paid}}}}, false, eventNow)
+}
+
+func TestUndatedFeedbackMeetsItsExport(t *testing.T) {
+	predicted := time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
+	for _, sold := range []string{"2026-03-01", "2026-02-28", "2026-03-02", "2026-03-01T10:15:00Z",
+		"2026-03-01 18:00", "2026-03-02 00:05"} {
+		for _, exportFirst := range []bool{false, true} {
+			e := timedSales(t, false)
+			file := "id,at,price,paid\n1," + sold + ",3,true\n2," + sold + ",4,true\n"
+			if exportFirst {
+				e.file(file)
+			}
+			_, err := e.sendUndated(predicted, 3, 1)
+			must(t, err)
+			e.restart()
+			if !exportFirst {
+				e.wantAdded(1, "", file)
+			}
+			rows := 0
+			for _, imported := range e.List() {
+				rows += imported.Rows
+			}
+			if rows != 2 {
+				t.Errorf("sold %s, export first %t: %d rows, want 2", sold, exportFirst, rows)
+			}
+		}
+	}
+}
+
+func TestUndatedFeedbackIsNotForAnEarlierSale(t *testing.T) {
+	e := timedSales(t, false)
+	e.file(strings.ReplaceAll(salesOn("", 1, 2), "2026-02-", "2026-03-0"))
+	taken, err := e.sendUndated(eventNow.Add(time.Minute), 3, 0)
+	if err != nil || len(taken.Added[0]) != 1 {
+		t.Errorf("a prediction after the export: %+v, %v", taken, err)
+	}
+	if _, err := e.sendUndated(eventNow.Add(-time.Hour), 3, 0); !errors.Is(err, ErrAnswered) {
+		t.Errorf("a prediction before the export: %v", err)
+	}
+}
+
+func TestOutcomesOfOneRequestCorrectDifferentSales(t *testing.T) {
+	e := timedSales(t, false)
+	e.file("id,at,price,paid\n1,2026-03-01,3,true\n2,2026-03-01,3,true\n")
+	row := schemas.Row{float64(eventNow.Unix() - 24*60*60), 3, 0}
+	taken, err := e.AddOutcomes([]Outcome{{ID: "p/1", Rows: []schemas.Row{row}},
+		{ID: "p/2", Rows: []schemas.Row{row}}}, true, eventNow)
+	if err != nil || taken.Corrected != 2 {
+		t.Errorf("got %+v, %v; want 2 corrections", taken, err)
+	}
+}
+
+// The shop is at -08:00, so its evening is the next day in UTC.
+func TestNightlyDatesAndFeedbackCountEachSaleOnce(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	e := timedSales(t, false)
+	for day := 20; day < 26; day++ {
+		file := "id,at,price,paid\n"
+		for hour := 9; hour < 19; hour++ {
+			price := 1 + random.IntN(4)
+			file += fmt.Sprintf("%d,2026-02-%d,%d,%t\n", hour, day, price, price%2 == 1)
+			if hour%3 == 0 {
+				predicted := time.Date(2026, 2, day, hour+8, 0, 0, 0, time.UTC)
+				_, err := e.sendUndated(predicted, float64(price), float64(price%2))
+				must(t, err)
+			}
+		}
+		e.file(file)
+	}
+	rows := 0
+	for _, imported := range e.List() {
+		rows += imported.Rows
+	}
+	if rows != 60 {
+		t.Errorf("got %d rows, want 60", rows)
+	}
+}
+
 func TestFeedbackFindsItsSaleOrNeedsATime(t *testing.T) {
 	s := shopTables["sales"]
 	e := newEventTable(t, s.schema(t))
@@ -218,8 +322,12 @@ func TestFeedbackFindsItsSaleOrNeedsATime(t *testing.T) {
 	nodetest.WantError(t, err, "no longer cached", "include the input at")
 
 	at := float64(shopTime(1).Unix() - 30)
-	if _, err := send("exported", schemas.Row{at, 101, 1}, false); !errors.Is(err, ErrAnswered) {
-		t.Errorf("an exported sale: %v", err)
+	if taken, err := send("exported", schemas.Row{at, 101, 1}, false); err != nil ||
+		len(taken.Added[0]) > 0 {
+		t.Errorf("an exported sale: %+v, %v", taken, err)
+	}
+	if _, err := send("exported", schemas.Row{at, 101, 0}, false); !errors.Is(err, ErrAnswered) {
+		t.Errorf("another outcome: %v", err)
 	}
 	if taken, err := send("exported", schemas.Row{at, 101, 0}, true); err != nil ||
 		taken.Corrected != 1 || len(taken.Added[0]) > 0 {

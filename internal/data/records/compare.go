@@ -13,12 +13,17 @@ type Line struct {
 	// Posted is true if the row came from a request and no file has repeated it. Its time may then
 	// be off by Slack.
 	Posted bool
+	// Vague is true if the time says little more than the day, so that it matches any other.
+	Vague bool
 }
 
 // sameTime reports whether two lines have the same time, or one has none.
 func (l *Layout) sameTime(a, b *Line) bool {
 	x, hasX := l.Time(a.Row)
 	y, hasY := l.Time(b.Row)
+	if a.Vague || b.Vague {
+		return true
+	}
 	if a.Posted || b.Posted {
 		return !hasX || !hasY || math.Abs(x-y) <= Slack
 	}

@@ -2,6 +2,7 @@ package records
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sort"
 )
@@ -21,8 +22,13 @@ const Unpaired = -1
 func (l *Layout) Pair(kind Kind, stored, incoming []Line) []int {
 	p := &pairing{Layout: l, stored: stored, incoming: incoming, taken: make([]bool, len(stored)),
 		partners: slices.Repeat([]int{Unpaired}, len(incoming)),
-		left:     min(len(stored), len(incoming))}
+		left:     min(len(stored), len(incoming)), reach: Slack}
 	p.pairSales()
+	isVague := func(line Line) bool { return line.Vague }
+	if slices.ContainsFunc(stored, isVague) || slices.ContainsFunc(incoming, isVague) {
+		p.reach = math.Inf(1)
+		p.pairSales()
+	}
 	switch {
 	case kind == Order && l.hasItem:
 		p.pairSimilar(p.columnsOf(item), func(a, b *Line) bool { return l.equalIn(item, a, b) })
@@ -40,9 +46,10 @@ func (l *Layout) Pair(kind Kind, stored, incoming []Line) []int {
 type pairing struct {
 	*Layout
 	stored, incoming []Line
-	taken            []bool // by stored line
-	partners         []int  // by incoming line
-	left             int    // number of pairs that are still possible
+	taken            []bool  // by stored line
+	partners         []int   // by incoming line
+	left             int     // number of pairs that are still possible
+	reach            float64 // the most by which the times of a pair may differ, in seconds
 }
 
 // pairSales pairs the lines that describe the same sale. Lines that agree in more go first, so that
@@ -139,11 +146,11 @@ func (p *pairing) pairEqual(by []*column, wantStored, wantIncoming func(*Line) b
 		group := groups[hash]
 		at := timeOf(line)
 		from := sort.Search(len(group), func(k int) bool {
-			return timeOf(&p.stored[group[k]]) >= at-Slack
+			return timeOf(&p.stored[group[k]]) >= at-p.reach
 		})
 		for k := from; k < min(len(group), from+maxCandidates); k++ {
 			candidate := &p.stored[group[k]]
-			if timeOf(candidate) > at+Slack {
+			if timeOf(candidate) > at+p.reach {
 				break
 			}
 			if p.SameSale(candidate, line) {

@@ -50,8 +50,9 @@ type Clocks uint8
 
 // The kinds of times. A date without a time of day is neither.
 const (
-	LocalClock Clocks = 1 << iota // a time of day in an unknown zone, which is stored as UTC
-	ZonedClock                    // a time in a known zone, or the node's time
+	LocalClock   Clocks = 1 << iota // a time of day in an unknown zone, which is stored as UTC
+	ZonedClock                      // a time in a known zone, or the node's time
+	GuessedClock                    // the time of a prediction, which stands in for that of its sale
 )
 
 // With merges the notes n with `later`, the notes of a later batch of the same import. It returns

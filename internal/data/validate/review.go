@@ -123,8 +123,8 @@ type Review struct {
 	Totals int       // output: how many rows were skipped because they hold totals
 	Clocks Clocks    // output: the kinds of times that the rows have
 	// Zone is an output: the zone in which times without an offset were read, or "" if there were
-	// none. UsualZone is the one in which the table reads them without the option.
-	Zone, UsualZone string
+	// none.
+	Zone string
 	// OnlyDates is an output. It is true if no time was written with a time of day.
 	OnlyDates bool
 	// The `Held` field is an output. It collects warnings about sudden changes of scale that have

@@ -144,12 +144,6 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		if !p.resent {
 			outcomes[i].Predicted = p.at.Unix()
 		}
-		// If the prediction's time is not known either, the store needs a key.
-		for _, row := range o.Rows {
-			if !p.resent && schemas.FillTime(own, row, p.at.Unix()) {
-				outcomes[i].Undated = true
-			}
-		}
 	}
 	taken, err := s.addOutcomes(table, own, growth, outcomes, f.Replace, now)
 	if errors.Is(err, store.ErrAnswered) {

@@ -83,7 +83,7 @@ func TestFeedbackWithoutIDsIsDatedUnlessTimesAreCounters(t *testing.T) {
 		if _, err := s.addFeedback(Feedback{PredictionID: id, Outcome: true}); err != nil {
 			t.Fatal(err)
 		}
-		if added := load(time.Now().UTC().Format(time.RFC3339)); (added == 0) != dated {
+		if added := load(time.Now().Add(time.Hour).UTC().Format(time.RFC3339)); (added == 0) != dated {
 			t.Errorf("after the time %s, the export adds %d rows", stored, added)
 		}
 	}

@@ -43,7 +43,6 @@ func (f *rowReader) validateFile() (err error) {
 	r.OnlyDates = f.fields.times.clocks.hasDates && !f.fields.times.clocks.hasTimes
 	if times := &f.fields.times; times.clocks.zoneless {
 		r.Zone = cmp.Or(times.zones.Written, times.zones.Hours, "UTC")
-		r.UsualZone = cmp.Or(config.earlier().Zone, f.schema.Zone(), "UTC")
 	}
 	if config.Batch { // a later file is compared with the times of posted rows
 		r.NoteClocks(f.schema)

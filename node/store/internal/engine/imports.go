@@ -120,6 +120,8 @@ type ReadSettings struct {
 	Zone string `json:"zone,omitempty"`
 	// Clocks holds the kinds of times that the file had. It is 0 for a file from before version 7.
 	Clocks validate.Clocks `json:"clocks,omitempty"`
+	// OnlyDates is true if the file is known to have had no time of day.
+	OnlyDates bool `json:"only_dates,omitempty"`
 }
 
 func (r *ImportRecord) slot() string  { return string(slotImport) + r.ID }

@@ -43,6 +43,8 @@ type Outcome struct {
 
 	// needsTime is true if no export could find the row, because its time is not known.
 	needsTime bool
+	// guessed is true if a row without a key has the time of its prediction.
+	guessed bool
 }
 
 // Taken describes the changes made by QueueOutcomes.
@@ -150,7 +152,7 @@ func itemKey(id string, i int) engine.FeedbackKey {
 
 // admitOutcomes returns copies of the outcomes converted to the table's schema, and extends the
 // schema if necessary. An outcome that is expired or blocked by a tombstone is returned without
-// rows. Under a label delay, a row without a time gets the time of arrival.
+// rows. A row without a time gets one if it needs one.
 func admitOutcomes(
 	tx *table.Tx, g *growth.Growth, outcomes []Outcome, arrived time.Time, t *Taken,
 ) (_ []Outcome, err error) {
@@ -162,11 +164,15 @@ func admitOutcomes(
 		tx.UseSchema(g.Schema())
 	}
 	gate, seen := tx.NewGate(records.Loose), map[string]bool{}
+	layout := records.NewLayout(tx.Schema())
 	outcomes = slices.Clone(outcomes)
 	var rows []schemas.Row
 	for i := range outcomes {
 		o := &outcomes[i]
 		if err := o.check(tx.Schema(), seen); err != nil {
+			return nil, err
+		}
+		if err := o.dateByPrediction(tx, layout); err != nil {
 			return nil, err
 		}
 		if !o.admit(gate, tx.Schema()) {
@@ -175,12 +181,8 @@ func admitOutcomes(
 		rows = append(rows, o.Rows...)
 	}
 	// The gate must not see these times, which would make a row look newer than an erasure.
-	if err := dateByOrders(tx, rows); err != nil {
+	if err := dateByTable(tx, rows, arrived.Unix()); err != nil {
 		return nil, err
-	}
-	dateByPredictions(tx, outcomes)
-	for _, row := range rows {
-		schemas.FillTime(tx.Schema(), row, arrived.Unix())
 	}
 	t.Expired, t.Blocked = gate.Expired, gate.Blocked
 	if grows {
@@ -219,7 +221,7 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 		}
 		plan.noteGiven(given)
 	}
-	if !replace && !plan.hasChanges() && plan.Expired+plan.Blocked == 0 {
+	if !replace && !plan.hasChanges() && !plan.keys.foundSale && plan.Expired+plan.Blocked == 0 {
 		return ErrAnswered
 	}
 	return nil

@@ -28,6 +28,11 @@ type feedbackKeys struct {
 
 	report *engine.LabelReport // nil if no row can wait
 	now    int64               // when the feedback arrived
+
+	// foundSale is true if an outcome without ids agreed with an exported sale. The client could not
+	// know of that row, so this is no error.
+	foundSale bool
+	sales     exportedSales
 }
 
 func newFeedbackKeys(tx *table.Tx, now int64) *feedbackKeys {
@@ -85,9 +90,10 @@ func (f *feedbackKeys) others(
 			f.labels[key] = row
 		}
 		if err == nil && !(ok && twice) {
-			line := records.Line{Row: row, Aliases: o.Aliases, Posted: true}
+			line := records.Line{Row: row, Aliases: o.Aliases, Posted: true, Vague: o.guessed}
 			had, err = f.elsewhere(&line, known, replace, taken)
 			o.Aliases = line.Aliases
+			f.foundSale = f.foundSale || had && !f.layout.KindOf(row).HasID()
 		}
 		if err != nil {
 			return nil, err
@@ -114,7 +120,7 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 func (f *feedbackKeys) elsewhere(
 	outcome *records.Line, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
-	ref, found, err := f.findRow(outcome, known)
+	ref, found, err := f.findRow(outcome, known, replace)
 	if !found {
 		return false, err
 	}
@@ -148,19 +154,20 @@ func (f *feedbackKeys) elsewhere(
 
 // findRow locates the stored row that an outcome is for. If there is none, an outcome without a
 // customer takes that of its record.
-func (f *feedbackKeys) findRow(outcome *records.Line, known []feedbackRow) (rowRef, bool, error) {
-	eachLine := f.tx.View().EachLine
+func (f *feedbackKeys) findRow(
+	outcome *records.Line, known []feedbackRow, replace bool,
+) (rowRef, bool, error) {
 	if f.layout.KindOf(outcome.Row) == records.Day {
 		if len(known) > 0 {
 			return 0, false, nil
 		}
-		eachLine = f.tx.View().EachExportedNear
+		return f.findSale(outcome, replace)
 	}
 	// Rows that wait for their outcome go first, so that equal lines of an order each get one.
 	var lines [2][]records.Line
 	var refs [2][]rowRef
 	isOwn := false
-	err := eachLine(f.layout, []schemas.Row{outcome.Row},
+	err := f.tx.View().EachLine(f.layout, []schemas.Row{outcome.Row},
 		func(record records.Record, block *engine.Rows, i int) error {
 			m := &block.Meta[i]
 			stored := records.Line{Row: slices.Clone(block.Row(i)), Aliases: m.Aliases}
@@ -173,10 +180,10 @@ func (f *feedbackKeys) findRow(outcome *records.Line, known []feedbackRow) (rowR
 			case signs.Customer && record.Kind == records.Order,
 				signs.Contradict() && engine.OriginOf(m).Source() > records.DefaultSource:
 				return nil // another till's sale
-			case record.Kind.HasID() && f.layout.LacksCustomer(outcome.Row):
+			case f.layout.LacksCustomer(outcome.Row):
 				f.layout.TakeCustomer(outcome, stored)
 			}
-			if record.Kind != records.Key && feedback != (engine.FeedbackKey{}) {
+			if record.Kind == records.Order && feedback != (engine.FeedbackKey{}) {
 				return nil // the outcome for another line
 			}
 			rank := 1

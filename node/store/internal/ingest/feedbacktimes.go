@@ -12,31 +12,45 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// dateByPredictions gives a row with neither an id nor a time the time of its prediction, because
-// an export can find such a row only by its time. If that is not known either, it sets
-// Outcome.needsTime. It does nothing if the times are counters.
-func dateByPredictions(tx *table.Tx, outcomes []Outcome) {
+// dateByPrediction gives the outcome's undated rows the time of their prediction, if a label delay
+// or a history needs a time, or if an export can find them only by their time. If it is not known,
+// it sets Outcome.needsTime instead.
+func (o *Outcome) dateByPrediction(tx *table.Tx, layout *records.Layout) error {
 	s := tx.Schema()
-	layout := records.NewLayout(s)
-	if !layout.HasTime() || countsTime(tx) {
-		return
-	}
-	timeAt, _ := s.Place(timeColumn(s))
-	// In these tables the row would get its time of arrival, and so leave the day of its order.
-	fillsTimes := s.LabelDelay != "" || s.History != nil
-	for i := range outcomes {
-		o := &outcomes[i]
-		for _, row := range o.Rows {
-			_, dated := layout.Time(row)
-			switch kind := layout.KindOf(row); {
-			case dated, kind == records.Key, kind == records.Order && !fillsTimes:
-			case o.Predicted > 0:
-				row[timeAt] = float64(o.Predicted)
-			default:
-				o.needsTime = o.Resent
-			}
+	needsAny := s.LabelDelay != "" || s.History != nil
+	o.Rows = slices.Clone(o.Rows)
+	for i, row := range o.Rows {
+		kind := layout.KindOf(row)
+		if _, dated := layout.Time(row); dated || !layout.HasTime() || kind.HasID() && !needsAny {
+			continue
+		}
+		counts, err := countsTime(tx, layout)
+		switch {
+		case err != nil:
+			return err
+		case o.Predicted == 0:
+			o.needsTime = o.Resent && kind != records.Key && !counts
+		case needsAny || !counts:
+			timeAt, _ := s.Place(timeColumn(s))
+			o.Rows[i] = slices.Clone(row)
+			o.Rows[i][timeAt] = float64(o.Predicted)
+			o.Undated = true // so that the guess cannot make the row look newer than an erasure
+			o.guessed = kind != records.Key
 		}
 	}
+	return nil
+}
+
+// dateByTable gives the rows that are still undated the time of their order or, if a label delay or
+// a history needs one, the time of their arrival.
+func dateByTable(tx *table.Tx, rows []schemas.Row, arrived int64) error {
+	if err := dateByOrders(tx, rows); err != nil {
+		return err
+	}
+	for _, row := range rows {
+		schemas.FillTime(tx.Schema(), row, arrived)
+	}
+	return nil
 }
 
 func timeColumn(s *schemas.Schema) string {
@@ -50,13 +64,26 @@ func errNeedsTime(s *schemas.Schema) error {
 }
 
 // countsTime reports whether the first stored time is a counter, such as the number of a week.
-func countsTime(tx *table.Tx) bool {
+func countsTime(tx *table.Tx, layout *records.Layout) (bool, error) {
+	var rows engine.Rows
 	for _, b := range tx.Base().Blocks {
-		if times := b.Times(); times.Known && times.First <= times.Last {
-			return !series.IsDate(times.Last)
+		times := b.Times()
+		if times.Known && times.First <= times.Last {
+			return !series.IsDate(times.Last), nil
+		}
+		if times.Known {
+			continue
+		}
+		if err := tx.Read(b.Place, &rows); err != nil {
+			return false, err
+		}
+		for i := range rows.Len() {
+			if at, dated := layout.Time(rows.Row(i)); dated {
+				return !series.IsDate(at), nil
+			}
 		}
 	}
-	return false
+	return false, nil
 }
 
 // numberedLines is what a table without a key holds under one order number.

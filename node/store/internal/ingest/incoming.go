@@ -116,6 +116,8 @@ func (p *period) extend(at float64) {
 	p.last = max(p.last, at)
 }
 
+func (p period) contains(at float64) bool { return p.first <= at && at <= p.last }
+
 // unreadRows identifies the records that have a skipped bad row. Their stored lines are never
 // removed, because the bad row may be any of them.
 type unreadRows struct {

@@ -2,8 +2,6 @@ package ingest
 
 import (
 	"context"
-	"errors"
-	"math"
 	"slices"
 
 	"choir.example/internal/data/series"
@@ -12,17 +10,13 @@ import (
 
 const secondsPerDay = 24 * 60 * 60
 
-// maxMidnights is the number of times of day that dates can have in UTC: one in winter, one in
-// summer, and one from before the table had a zone.
-const maxMidnights = 3
-
 // checkLostTimes rejects a file that has only dates, if earlier files had times of day on its days or
 // on the day before. Its rows would be stored again, or would move the stored ones to midnight.
 func (p *planner) checkLostTimes(ctx context.Context) (err error) {
-	if p.src.batch || p.src.CSV.AsIs || p.repeat {
+	if p.src.batch {
 		return nil
 	}
-	if p.onlyDates, err = p.hasOnlyDates(); err != nil || !p.onlyDates {
+	if p.onlyDates, err = p.hasOnlyDates(); err != nil || !p.onlyDates || p.src.CSV.AsIs || p.repeat {
 		return err
 	}
 	timed, err := p.filesHadTimes(ctx, p.in.period.first-secondsPerDay, p.in.period.last+secondsPerDay)
@@ -55,31 +49,21 @@ func (p *planner) hasOnlyDates() (bool, error) {
 	return period.first < period.last, nil
 }
 
-// filesHadTimes reports whether the source's rows from files have times of day in a period, whose
-// end is exclusive.
+// filesHadTimes reports whether the source's rows from files mostly have times of day in a period,
+// whose end is exclusive. A few rows do not show that, and checkRounding finds their copies.
 func (p *planner) filesHadTimes(ctx context.Context, from, to float64) (bool, error) {
 	base := p.tx.Base()
 	imports := engine.ImportsByID(base.Imports)
 	blocks := slices.DeleteFunc(slices.Clone(base.Blocks), func(b *engine.Block) bool {
 		r := imports[b.ImportID]
-		times := b.Times()
-		// This spares a table of dates a second reading of its rows.
-		spansWholeDays := times.Known && math.Mod(times.Last-times.First, secondsPerDay) == 0
-		return r.Open || r.Feedback || spansWholeDays || !times.MayOverlap(from, to)
+		return r.Open || r.Feedback || r.OnlyDates || !b.Times().MayOverlap(from, to)
 	})
-	seen := map[float64]bool{}
-	errFound := errors.New("times of day were found")
+	var dates wholeTimes
 	err := p.eachStored(ctx, blocks, func(_ *engine.Block, row *storedRow) error {
 		if at, dated := p.layout.Time(row.Row); dated && from <= at && at < to {
-			seen[math.Mod(at, secondsPerDay)] = true
-		}
-		if len(seen) > maxMidnights {
-			return errFound
+			dates.add(p.zones.isMidnight(row.last, at))
 		}
 		return nil
 	})
-	if errors.Is(err, errFound) {
-		return true, nil
-	}
-	return false, err
+	return dates.all > minShiftedTimes && !dates.mostlyWhole(), err
 }

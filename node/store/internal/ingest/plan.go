@@ -20,6 +20,7 @@ import (
 //	match    plan_lines.go     describe the incoming and the stored rows, and sort them by record
 //	         plan_join.go      pair the equal rows of each record
 //	         plan_records.go   pair the other rows, and find those that the file lacks
+//	         plan_vague.go     pair the posted rows whose time says little more than their day
 //	         shiftedrows.go    refuse a file that has stored rows under other times
 //	update   plan_apply.go     rewrite the stored rows that have changed
 //	check    refusal.go        refuse a file whose meaning is not clear
@@ -56,6 +57,7 @@ type planner struct {
 	repeat bool
 	// onlyDates is true if the file's times lack a time of day. checkLostTimes sets it.
 	onlyDates bool
+	zones     fileZones
 	// holder is the ImportRecord.Order that repeated rows gain. It is 0 for a batch.
 	holder uint64
 
@@ -156,6 +158,7 @@ func newPlanner(
 			return nil, err
 		}
 	}
+	p.zones = p.newFileZones()
 	p.matches = p.newMatches()
 	return p, nil
 }
@@ -209,10 +212,15 @@ func (p *planner) match(ctx context.Context, rowsAreNew bool) error {
 		return nil // a posted sale without an id is always new
 	}
 	blocks, err := first.run(ctx, nil)
+	if err == nil {
+		err = first.matchOtherDays(ctx)
+	}
 	for level := first.level - 1; level >= unidentified && err == nil && !p.src.batch; level-- {
 		if len(blocks[level]) > 0 {
 			next := &pass{planner: p, level: level, rowsAreNew: rowsAreNew}
-			_, err = next.run(ctx, blocks[level])
+			if _, err = next.run(ctx, blocks[level]); err == nil {
+				err = next.matchOtherDays(ctx)
+			}
 		}
 	}
 	return err

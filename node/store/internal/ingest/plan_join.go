@@ -257,7 +257,7 @@ func (j *joiner) load(l *line, block *engine.Rows) (records.Line, error) {
 	}
 	i := l.ref().index()
 	return records.Line{Row: block.Row(i), Aliases: block.Meta[i].Aliases,
-		Posted: l.is(isPosted)}, nil
+		Posted: l.is(isPosted), Vague: l.is(isVague)}, nil
 }
 
 func (j *joiner) tooManyChanges(r *record) error {

@@ -35,6 +35,7 @@ const (
 	isStored      = 1 << iota
 	isLoose       // stored, and no file of its source has had it
 	isPosted      // loose, and its time may be a little off
+	isVague       // posted, and its time says little more than its day
 	isSpared      // stored, and never absent from this file
 	isForeign     // stored for a named source, which a batch without one meets
 	lacksCustomer // the table has an owner column, and the row has no value in it
@@ -65,6 +66,11 @@ type pass struct {
 	foundBits uint64
 	// lower lists, by level, the blocks with rows that this pass leaves to a later one.
 	lower [levels][]*engine.Block
+	// strays lists the stored rows that may belong to the day before or after their own.
+	strays []rowRef
+	// dayOffset is 0, or the number of days by which this pass moves the strays. It then ignores all
+	// other stored rows.
+	dayOffset int64
 }
 
 // run compares the incoming rows with the given blocks, or for the first pass with all blocks that
@@ -247,7 +253,21 @@ func (s *pass) addStored(ctx context.Context, blocks []*engine.Block) error {
 		if !s.meets(row) {
 			return nil
 		}
-		if err := s.addLine(row, day, 0); err != nil {
+		var flags uint64
+		vague, mayStray := s.vagueness(row)
+		if vague {
+			flags = isVague
+		}
+		if s.dayOffset != 0 {
+			if !mayStray || s.paired.has(row.ref) {
+				return nil
+			}
+			return s.addLine(row, day+s.dayOffset, flags|isSpared)
+		}
+		if mayStray && s.level == byDay {
+			s.strays = append(s.strays, row.ref)
+		}
+		if err := s.addLine(row, day, flags); err != nil {
 			return err
 		}
 		// A row that was posted just before midnight may be exported just after it, or the reverse.
@@ -258,7 +278,7 @@ func (s *pass) addStored(ctx context.Context, blocks []*engine.Block) error {
 		for _, other := range []int64{s.layout.Day(at - records.Slack),
 			s.layout.Day(at + records.Slack)} {
 			if other == day-1 || other == day+1 {
-				return s.addLine(row, other, isSpared)
+				return s.addLine(row, other, flags|isSpared)
 			}
 		}
 		return nil
@@ -295,7 +315,7 @@ func (s *pass) addLine(row *storedRow, day int64, flags uint64) error {
 	}
 	// A file for one split says nothing of the others.
 	otherSplit := s.src.Part != "" && row.meta.Part != s.src.Part
-	if otherSplit || row.meta.Hidden&table.HiddenExpired != 0 ||
+	if otherSplit || row.meta.Hidden&table.HiddenExpired != 0 || s.leavesPeriod(l, row) ||
 		s.in.unread.mayInclude(s.layout, row.Row) {
 		l[lineRow] |= isSpared
 	}
@@ -321,6 +341,18 @@ func (p *planner) inPeriod(l *line) bool {
 	return period.first <= at && at <= period.last
 }
 
+// leavesPeriod reports whether a stored line was read in another zone, and its local time is outside
+// the file's period.
+func (p *planner) leavesPeriod(l line, row *storedRow) bool {
+	at, dated := l.time()
+	if !dated {
+		return false
+	}
+	shift := p.zones.shift(row.last, at)
+	l[lineTime] = math.Float64bits(at + shift)
+	return shift != 0 && !p.inPeriod(&l)
+}
+
 // storedRow is a stored row with its history.
 type storedRow struct {
 	records.Line
@@ -334,6 +366,8 @@ type provenance struct {
 	source records.Source
 	loose  bool // the row is posted, or has no source
 	posted bool
+	// own is the import of the row's block.
+	own *engine.ImportRecord
 	// last is the ImportRecord.Order of the newest import that contained the row.
 	last uint64
 	// inSameFile is true if the earlier import of this file contained the row.
@@ -342,7 +376,7 @@ type provenance struct {
 
 func (p *planner) provenanceOf(origin engine.Origin, own *engine.ImportRecord) provenance {
 	imports := origin.Imports(own.Order)
-	v := provenance{source: origin.Source(), last: imports[len(imports)-1],
+	v := provenance{source: origin.Source(), own: own, last: imports[len(imports)-1],
 		inSameFile: p.earlier != nil && slices.Contains(imports, p.earlier.Order)}
 	v.posted = origin.IsPosted(own)
 	v.loose = v.posted || v.source == records.Loose

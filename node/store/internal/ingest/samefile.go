@@ -43,6 +43,7 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 	if how.Review != nil {
 		w.Zone = how.Review.Zone
 		w.Clocks = how.Review.Clocks
+		w.OnlyDates = how.Review.OnlyDates
 	}
 	if read := how.Review; read != nil && read.Sheet != "" && !read.OnlySheet {
 		w.Sheet = short(read.Sheet)

@@ -1,12 +1,11 @@
 package ingest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/node/store/internal/engine"
@@ -19,90 +18,136 @@ const maxComparedRows = 1 << 17
 
 // exportedRows describes the rows of earlier files near a file's period that it does not repeat.
 type exportedRows struct {
-	times timesByValues
-	// doubtful holds those whose times were written in another form than the file's.
-	doubtful timesByValues
-	rows     rowSet
-	period   period
+	times     timesByValues
+	otherZone otherZoneRows
+	rows      rowSet
+	period    period
 }
 
-// checkShiftedFiles rejects a file that has rows of earlier files under other times. Such a copy
-// has the same values, and its time differs by a possible offset between zones.
-//
-// If only one of the two files had offsets, a single copy is enough, because nothing else has
-// confirmed the zone of the other. Otherwise the copies must have a common shift.
+// checkShiftedFiles rejects a file whose new rows equal rows of earlier files apart from their
+// times, if another zone or precision explains that better than chance does.
 func (p *planner) checkShiftedFiles(ctx context.Context) error {
-	review := p.src.CSV.Review
-	if review == nil {
+	if p.src.CSV.Review == nil {
 		return nil
 	}
 	untimed := p.untimedHash(true)
-	hashOf := func(row schemas.Row, at float64) overlap.Hash {
-		hash := untimed(row)
-		hash[0] += uint64(int64(at) % zoneStep / 60) // no zone changes this
-		return hash
-	}
-	stored, err := p.exportedNearPeriod(ctx, hashOf)
+	stored, err := p.exportedNearPeriod(ctx, untimed)
 	if err != nil || len(stored.times) == 0 {
 		return err
 	}
-	shifts := newShiftFinder(stored.times)
-	for _, times := range stored.doubtful {
-		slices.SortFunc(times, func(a, b storedTime) int { return cmp.Compare(a.at, b.at) })
+	stored.times.sort()
+	roundings := newRoundings()
+	byMinute := timesByValues{}
+	for hash, times := range stored.times {
+		for _, t := range times {
+			key := withMinute(hash, t.at)
+			byMinute[key] = append(byMinute[key], t)
+			for _, r := range roundings {
+				r.addStored(t)
+			}
+		}
 	}
-	doubtful := 0
-	err = p.eachUnrepeated(func(row schemas.Row, at float64) {
-		if at < stored.period.first-maxWrongZoneShift || at > stored.period.last+maxWrongZoneShift {
-			return
+	shifts := newShiftFinder(byMinute)
+	// A single midnight may be one step of an hourly series.
+	mayHaveDates := p.onlyDates || p.in.period.first < p.in.period.last
+	for _, r := range roundings {
+		r.endStored()
+	}
+	for n := range p.in.count {
+		row, _, err := p.in.row(n)
+		if err != nil {
+			return err
 		}
-		hash := hashOf(row, at)
-		shifts.add(hash, at)
-		if hasShiftedTwin(stored.doubtful[hash], at) {
-			doubtful++
+		at, dated := p.layout.Time(row)
+		if !dated || at < stored.period.first-nearPeriod || at > stored.period.last+nearPeriod {
+			continue
 		}
-	})
-	shift, copies := shifts.common(p.in.period)
-	if err != nil || copies+doubtful == 0 {
+		// Even a repeated row may be a shifted one, if it equals its neighbour by chance.
+		hash := untimed(row)
+		stored.otherZone.add(hash, at)
+		shifts.add(withMinute(hash, at), at)
+		if p.repeatsRow(n) {
+			continue
+		}
+		mayBeDate := mayHaveDates && p.zones.isMidnight(0, at)
+		for _, r := range roundings {
+			r.add(at, mayBeDate, stored.times[hash])
+		}
+	}
+	if err := p.checkSameZone(&stored.otherZone); err != nil || p.src.CSV.AsIs || p.repeat {
 		return err
 	}
-	message := fmt.Sprintf("%s may repeat those of %s with other times, and would then be stored twice",
-		p.countRows(cmp.Or(doubtful, copies)), p.filesOf(stored.rows))
-	if copies > 0 {
-		message += "; this file has them " + shiftText(shift)
+	for _, r := range roundings {
+		if err := p.checkRounding(r, stored.rows); err != nil {
+			return err
+		}
 	}
-	if doubtful > 0 {
+	return p.checkShift(shifts.common(p.in.period), stored.rows)
+}
+
+// withMinute adds to a hash the part of a time that no zone changes.
+func withMinute(hash overlap.Hash, at float64) overlap.Hash {
+	hash[0] += uint64(int64(at) % zoneStep / 60)
+	return hash
+}
+
+func (p *planner) checkShift(shift shiftEvidence, stored rowSet) error {
+	if shift.all.copies == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("%s may repeat those of %s with other times, and would then be stored "+
+		"twice; this file has them %s", p.countRows(shift.all.copies), p.filesOf(stored),
+		shiftText(shift.seconds))
+	if shift.otherForm {
 		message += "; only some of the times have an offset, and the zone of the others may be wrong"
 	}
 	hint := "delete the earlier imports that it overlaps, and import them with the right --zone"
-	if review.Zone != "" {
+	if zone := p.src.CSV.Review.Zone; zone != "" {
 		hint = fmt.Sprintf("times without an offset were read in %s, so pass the right --zone; if the "+
-			"earlier files were read in a wrong zone, delete their imports first", review.Zone)
+			"earlier files were read in a wrong zone, delete their imports first", zone)
 	}
 	return p.rejectTimes(message, hint)
 }
 
+// nearPeriod is the most, in seconds, by which the time of a copy is expected to differ.
+const nearPeriod = records.LongestDay
+
 func (p *planner) exportedNearPeriod(
-	ctx context.Context, hashOf func(schemas.Row, float64) overlap.Hash,
+	ctx context.Context, untimed func(schemas.Row) overlap.Hash,
 ) (exportedRows, error) {
-	first := p.in.period.first - maxWrongZoneShift
-	last := p.in.period.last + maxWrongZoneShift
+	first := p.in.period.first - nearPeriod
+	last := p.in.period.last + nearPeriod
 	base := p.tx.Base()
 	imports := map[uint64]*engine.ImportRecord{}
 	for _, r := range base.Imports {
 		imports[r.Order] = r
 	}
-	found := exportedRows{times: timesByValues{}, doubtful: timesByValues{}, rows: rowSet{}}
+	found := exportedRows{times: timesByValues{}, rows: rowSet{}}
+	other := &found.otherZone
+	other.expected = map[localRow]bool{}
 	compared := 0
-	add := func(_ *engine.Block, row *storedRow) error {
+	add := func(b *engine.Block, row *storedRow) error {
 		at, dated := p.layout.Time(row.Row)
 		if row.posted || !dated || at < first || at > last || p.isRepeated(row.ref) {
 			return nil
 		}
-		hash := hashOf(row.Row, at)
-		found.times[hash] = append(found.times[hash], storedTime{at: at})
-		if r := imports[row.last]; r != nil && p.hasOtherForm(r, at) {
-			found.doubtful[hash] = append(found.doubtful[hash], storedTime{at: at})
+		hash := untimed(row.Row)
+		shift := p.zones.shift(row.last, at)
+		t := storedTime{at: at, order: row.last, zoneShift: shift, removed: p.removed.has(row.ref)}
+		if r := imports[row.last]; r != nil {
+			t.otherForm = shift == 0 && p.hasOtherForm(r, at)
+			t.mayBeDate = (r.Clocks == 0 || b.Times().First < b.Times().Last) &&
+				p.zones.isMidnight(row.last, at)
 		}
+		if shift != 0 && p.in.period.contains(at+shift) {
+			other.expected[localRowOf(hash, at+shift)] = false
+			other.order = row.last
+		}
+		if shift != 0 && p.paired.has(row.ref) { // by a key that has the time
+			other.overwritten++
+			other.order = row.last
+		}
+		found.times[hash] = append(found.times[hash], t)
 		found.rows.add(row.ref)
 		found.period.extend(at)
 		compared++
@@ -140,20 +185,5 @@ func (p *planner) hasOtherForm(r *engine.ImportRecord, at float64) bool {
 		return false
 	}
 	// A zone was named. If the file repeats rows, only those that it lacks can still contradict that.
-	return len(p.equal) == 0 || p.in.period.first <= at && at <= p.in.period.last
-}
-
-// hasShiftedTwin reports whether one of some sorted times may be `at` in another zone. They must
-// already agree in the minute. An export may have dropped the seconds.
-func hasShiftedTwin(times []storedTime, at float64) bool {
-	i, _ := slices.BinarySearchFunc(times, at-maxWrongZoneShift,
-		func(t storedTime, at float64) int { return cmp.Compare(t.at, at) })
-	second := math.Floor(math.Mod(at, 60))
-	for ; i < len(times) && times[i].at <= at+maxWrongZoneShift; i++ {
-		other := math.Floor(math.Mod(times[i].at, 60))
-		if zoneShift(times[i].at, at) != 0 && (second == other || second == 0 || other == 0) {
-			return true
-		}
-	}
-	return false
+	return len(p.equal) == 0 || p.in.period.contains(at)
 }

@@ -28,11 +28,10 @@ func (p *planner) checkZones(ctx context.Context) error {
 	if p.src.batch || !hasDates || repeatsAll || s.Keyed() && !keyHasTime(s) {
 		return nil
 	}
-	if err := p.checkSameZone(ctx); err != nil || p.src.CSV.AsIs {
-		return err
-	}
-	if err := p.checkShiftedPosts(ctx); err != nil || p.repeat {
-		return err
+	if !p.src.CSV.AsIs {
+		if err := p.checkShiftedPosts(ctx); err != nil {
+			return err
+		}
 	}
 	return p.checkShiftedFiles(ctx)
 }
@@ -48,11 +47,15 @@ func (p *planner) isRepeated(ref rowRef) bool {
 	return p.equal.has(ref) || p.index == nil && p.paired.has(ref)
 }
 
-// eachUnrepeated calls `do` for the file's rows with a time that repeat no stored row, in the sense
-// of isRepeated.
+// repeatsRow is isRepeated for row n of the file.
+func (p *planner) repeatsRow(n int) bool {
+	return p.exact.has(n) || p.index == nil && p.settled.has(n)
+}
+
+// eachUnrepeated calls `do` for the file's rows with a time that repeat no stored row.
 func (p *planner) eachUnrepeated(do func(row schemas.Row, at float64)) error {
 	for n := range p.in.count {
-		if p.exact.has(n) || p.index == nil && p.settled.has(n) {
+		if p.repeatsRow(n) {
 			continue
 		}
 		row, _, err := p.in.row(n)
@@ -101,7 +104,7 @@ func (p *planner) checkShiftedPosts(ctx context.Context) error {
 	hint := "set --zone to the time zone of this file; unless that is UTC, first delete the imports " +
 		"of earlier files that it overlaps, and import those with --zone too"
 	const postAgain = "delete the import of the posted rows, and post times with an offset such as +08:00"
-	switch shift, shifted := shifts.common(p.in.period); {
+	switch shift := shifts.common(p.in.period); {
 	case p.onlyDates && copies > 0:
 		cause = ", because the file's times have no time of day"
 		hint = "export them with their time of day, or give the table a key"
@@ -113,9 +116,9 @@ func (p *planner) checkShiftedPosts(ctx context.Context) error {
 	case mayShift(twins, own):
 		cause = ", because the posted rows had local times"
 		hint = postAgain
-	case shifted > 0:
-		copies = shifted
-		cause = ", because the file has them " + shiftText(shift)
+	case shift.all.copies > 0:
+		copies = shift.all.copies
+		cause = ", because the file has them " + shiftText(shift.seconds)
 	case !p.events || copies < minRepeatedRows || copies <= posted.paired ||
 		3*copies < min(p.fresh, posted.unpaired):
 		return nil
@@ -229,6 +232,9 @@ func clockNotes(s *schemas.Schema, outcomes []Outcome) validate.Notes {
 		} else {
 			review.Clocks |= validate.ZonedClock
 		}
+		if outcomes[i].guessed {
+			review.Clocks |= validate.GuessedClock
+		}
 	}
 	review.NoteClocks(s)
 	return review.Notes
@@ -257,7 +263,7 @@ func (p *planner) postedNearPeriod(
 		default:
 			hash := untimed(row.Row)
 			posted.times[hash] = append(posted.times[hash],
-				storedTime{at, clocksOf(p.tx.Schema(), imports[b.ImportID], row.meta)})
+				storedTime{at: at, clocks: clocksOf(p.tx.Schema(), imports[b.ImportID], row.meta)})
 			posted.unpaired++
 		}
 		return nil

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/series"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 )
@@ -89,38 +88,26 @@ func (v View) EachLine(
 	return nil
 }
 
-// EachExportedNear is like EachLine for rows that have only a time. It calls `do` for the rows from
-// files whose time may be that of one of them.
-func (v View) EachExportedNear(
-	layout *records.Layout, rows []schemas.Row,
-	do func(record records.Record, block *engine.Rows, i int) error,
+// EachExported calls `do` for the rows from files whose time lies in a closed interval. The row is
+// row i of `block`, which is valid during the call, and belongs to the import `own`.
+func (v View) EachExported(
+	layout *records.Layout, first, last float64,
+	do func(own *engine.ImportRecord, block *engine.Rows, i int),
 ) error {
 	imports := engine.ImportsByID(v.State.Imports)
 	var block engine.Rows
-	for _, row := range rows {
-		at, _ := layout.Time(row)
-		slack := 0. // for a counter
-		if series.IsDate(at) {
-			slack = records.Slack
+	for _, b := range v.State.Blocks {
+		own := imports[b.ImportID]
+		if own.Feedback || !b.Times().MayOverlap(first, last) || isOnlyPosted(b, own) {
+			continue
 		}
-		for _, b := range v.State.Blocks {
-			own := imports[b.ImportID]
-			if own.Feedback || !b.Times().MayOverlap(at-slack, at+slack) || isOnlyPosted(b, own) {
-				continue
-			}
-			if err := v.Read(b, &block); err != nil {
-				return err
-			}
-			for i := range block.Len() {
-				m := &block.Meta[i]
-				other, dated := layout.Time(block.Row(i))
-				if !dated || math.Abs(other-at) > slack || m.Hidden&HiddenErased != 0 ||
-					engine.OriginOf(m).IsPosted(own) {
-					continue
-				}
-				if err := do(layout.Of(row), &block, i); err != nil {
-					return err
-				}
+		if err := v.Read(b, &block); err != nil {
+			return err
+		}
+		for i := range block.Len() {
+			at, dated := layout.Time(block.Row(i))
+			if dated && first <= at && at <= last && !engine.OriginOf(&block.Meta[i]).IsPosted(own) {
+				do(own, &block, i)
 			}
 		}
 	}
