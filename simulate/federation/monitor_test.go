@@ -73,10 +73,10 @@ func TestTrainingWaitsForAPartysRows(t *testing.T) {
 				s.takeOffline(NodeName(4))
 				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, protect, withParties(5))})
 				time.Sleep(2 * time.Minute)
-				s.untilReason(0, "4 of 5 parties have joined", NodeName(4))
+				s.untilReason(0, "4 of 5 parties are ready", NodeName(4))
 				s.restart(NodeName(4), false, 0)
 				time.Sleep(time.Hour)
-				s.wantAlert(overview.Stalled, "4 of 5 parties have joined", far)
+				s.wantAlert(overview.Stalled, "4 of 5 parties are ready", far)
 				if j := s.job("job"); j.FailedRuns > 0 || len(j.Rounds) > 2 {
 					s.t.Fatal(describe(j))
 				}
@@ -113,7 +113,7 @@ func TestLoweringPartiesStartsTraining(t *testing.T) {
 				}
 				s.send(&choirv1.SubmitJobRequest{Spec: spec(4)})
 				time.Sleep(2 * time.Minute)
-				s.wantAlert(overview.Stalled, "3 of 4 parties have joined", "choir job update job")
+				s.wantAlert(overview.Stalled, "3 of 4 parties are ready", "choir job update job")
 				s.send(&choirv1.SubmitJobRequest{Update: spec(3)})
 				s.serves(NodeName(1), 1, time.Minute)
 				s.wantAlert(overview.Stalled)

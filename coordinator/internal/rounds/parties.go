@@ -27,7 +27,7 @@ func awaitedParties(j *state.Job) int {
 // DescribeParties says how many of a job's parties can participate, and names the enrolled nodes
 // that cannot.
 func DescribeParties(joined, parties int, missing []string) string {
-	text := fmt.Sprintf("%d of %d parties have joined", joined, parties)
+	text := fmt.Sprintf("%d of %d parties are ready", joined, parties)
 	if len(missing) > 0 {
 		text += "; enrolled, but offline or unable to participate: " + firstNames(missing)
 	}

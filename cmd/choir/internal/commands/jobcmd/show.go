@@ -104,8 +104,12 @@ func (c *showCommand) print(out io.Writer, v *jobView, s *choirv1.JobStatus) err
 	if !withRounds {
 		reason = withoutPooledMetrics(reason, v.why)
 	}
-	fmt.Fprintf(out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
-		parenthesized(reason), v.releaseText())
+	trained := "not trained yet"
+	if v.Round > 0 {
+		trained = fmt.Sprintf("last trained in round %d", v.Round)
+	}
+	fmt.Fprintf(out, "%s: %s, %s%s%s\n", v.Name, v.State, trained, parenthesized(reason),
+		v.releaseText())
 	if err := v.printRuns(out); err != nil {
 		return err
 	}
