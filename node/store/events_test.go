@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -43,6 +44,7 @@ type eventTable struct {
 	*Store
 	t   testing.TB
 	dir string
+	now time.Time // the clock; eventNow if zero
 }
 
 var eventNow = time.Date(2026, 3, 2, 12, 0, 0, 250e6, time.UTC)
@@ -58,7 +60,7 @@ func newEventTable(t testing.TB, schema *schemas.Schema) *eventTable {
 }
 
 func (e *eventTable) open() {
-	key, now := dataKey(e.t, e.dir), func() time.Time { return eventNow }
+	key, now := dataKey(e.t, e.dir), func() time.Time { return cmp.Or(e.now, eventNow) }
 	s, err := open(e.dir, engine.Config{Key: key, Now: now}, table.NewPolicy(e.dir, key), nil)
 	must(e.t, err)
 	e.Store = s

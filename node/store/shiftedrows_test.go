@@ -245,7 +245,11 @@ func TestUndatedFeedbackMeetsItsExport(t *testing.T) {
 				e.file(file)
 			}
 			_, err := e.sendUndated(predicted, 3, 1)
-			must(t, err)
+			if exportFirst && !strings.HasPrefix(sold, "2026-03-01") {
+				nodetest.WantError(t, err, "may belong to another prediction")
+			} else {
+				must(t, err)
+			}
 			e.restart()
 			if !exportFirst {
 				e.wantAdded(1, "", file)
@@ -299,6 +303,7 @@ func TestNightlyDatesAndFeedbackCountEachSaleOnce(t *testing.T) {
 				must(t, err)
 			}
 		}
+		e.now = time.Date(2026, 2, day, 22+8, 0, 0, 0, time.UTC)
 		e.file(file)
 	}
 	rows := 0

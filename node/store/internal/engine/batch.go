@@ -25,6 +25,9 @@ type Meta struct {
 	Matured int64
 	// Aliases lists the further ids under which an erasure finds the row.
 	Aliases records.Aliases
+	// Claim is a digest of the prediction whose feedback was for this exported row, or 0. It is set
+	// only by feedback without ids, so that no other prediction takes the row.
+	Claim uint64
 
 	origin Origin // see OriginOf
 	// feedbackKey is set if this row reports the true outcome of a prediction, and identifies that

@@ -87,6 +87,7 @@ const (
 	// Versions of choir that do not know it reject the table's schema, which has a label delay.
 	hasMaturity
 	hasAliases // Meta.Aliases of every row
+	hasClaims  // Meta.Claim of every row
 )
 
 func (b *Batch) appendOptionalMeta(out []byte) []byte {
@@ -115,12 +116,18 @@ func (b *Batch) appendOptionalMeta(out []byte) []byte {
 			out = append(binary.AppendUvarint(out, uint64(len(aliases))), aliases...)
 		}
 	}
+	if slices.ContainsFunc(b.Meta, func(m Meta) bool { return m.Claim != 0 }) {
+		out[flags] |= hasClaims
+		for i := range b.Meta {
+			out = binary.AppendUvarint(out, b.Meta[i].Claim)
+		}
+	}
 	return out
 }
 
 func (b *Batch) decodeOptionalMeta(r *canon.Reader) {
 	flags := r.Uint()
-	if flags > hasFeedbackKeys|hasMaturity|hasAliases {
+	if flags > hasFeedbackKeys|hasMaturity|hasAliases|hasClaims {
 		r.Fail("unknown row metadata")
 	}
 	if flags&hasFeedbackKeys != 0 {
@@ -138,6 +145,11 @@ func (b *Batch) decodeOptionalMeta(r *canon.Reader) {
 	if flags&hasAliases != 0 {
 		for i := range b.Meta {
 			b.Meta[i].Aliases = records.Aliases(r.Fixed(int(min(r.Uint(), math.MaxInt32))))
+		}
+	}
+	if flags&hasClaims != 0 {
+		for i := range b.Meta {
+			b.Meta[i].Claim = r.Uint()
 		}
 	}
 }

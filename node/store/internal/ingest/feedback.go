@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"choir.example/internal/data/growth"
@@ -115,7 +116,7 @@ type feedbackPlan struct {
 }
 
 func (p *feedbackPlan) hasChanges() bool {
-	return len(p.writes)+p.Corrected > 0 || p.keys.report.HasChanges()
+	return len(p.writes)+p.Corrected > 0 || p.keys.claimed || p.keys.report.HasChanges()
 }
 
 // labelPlace locates the label in a row. A text takes many values.
@@ -166,13 +167,14 @@ func admitOutcomes(
 	gate, seen := tx.NewGate(records.Loose), map[string]bool{}
 	layout := records.NewLayout(tx.Schema())
 	outcomes = slices.Clone(outcomes)
+	counts := sync.OnceValues(func() (bool, error) { return countsTime(tx, layout) })
 	var rows []schemas.Row
 	for i := range outcomes {
 		o := &outcomes[i]
 		if err := o.check(tx.Schema(), seen); err != nil {
 			return nil, err
 		}
-		if err := o.dateByPrediction(tx, layout); err != nil {
+		if err := o.dateByPrediction(tx.Schema(), layout, counts); err != nil {
 			return nil, err
 		}
 		if !o.admit(gate, tx.Schema()) {

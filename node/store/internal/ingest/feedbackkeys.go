@@ -32,6 +32,7 @@ type feedbackKeys struct {
 	// foundSale is true if an outcome without ids agreed with an exported sale. The client could not
 	// know of that row, so this is no error.
 	foundSale bool
+	claimed   bool // whether the request has set any row's engine.Meta.Claim
 	sales     exportedSales
 }
 
@@ -91,7 +92,7 @@ func (f *feedbackKeys) others(
 		}
 		if err == nil && !(ok && twice) {
 			line := records.Line{Row: row, Aliases: o.Aliases, Posted: true, Vague: o.guessed}
-			had, err = f.elsewhere(&line, known, replace, taken)
+			had, err = f.elsewhere(o, &line, known, replace, taken)
 			o.Aliases = line.Aliases
 			f.foundSale = f.foundSale || had && !f.layout.KindOf(row).HasID()
 		}
@@ -118,9 +119,9 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 // corrects the label if `replace` is true. A label that is missing, or was reported before its
 // label delay, is always corrected.
 func (f *feedbackKeys) elsewhere(
-	outcome *records.Line, known []feedbackRow, replace bool, taken *Taken,
+	o *Outcome, outcome *records.Line, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
-	ref, found, err := f.findRow(outcome, known, replace)
+	ref, found, err := f.findRow(o, outcome, known, replace)
 	if !found {
 		return false, err
 	}
@@ -130,12 +131,19 @@ func (f *feedbackKeys) elsewhere(
 	row := f.rows.Row(ref.index())
 	m := &f.rows.Meta[ref.index()]
 	at := labelOf(f.tx.Schema())
+	claims := m.Claim == 0 && !f.layout.KindOf(outcome.Row).HasID()
+	if claims {
+		m.Claim = o.claim()
+		f.claimed = true
+	}
 	switch {
-	case at.same(row, outcome.Row) && f.report.Repeat(row, m, f.now):
-		return true, f.tx.Rewrite(&f.rows)
 	case at.same(row, outcome.Row):
-		if m.Waiting {
+		repeated := f.report.Repeat(row, m, f.now)
+		if m.Waiting && !repeated {
 			taken.Waiting++
+		}
+		if repeated || claims {
+			return true, f.tx.Rewrite(&f.rows)
 		}
 		return true, nil
 	case !replace && !f.report.Provisional(row, m):
@@ -155,13 +163,13 @@ func (f *feedbackKeys) elsewhere(
 // findRow locates the stored row that an outcome is for. If there is none, an outcome without a
 // customer takes that of its record.
 func (f *feedbackKeys) findRow(
-	outcome *records.Line, known []feedbackRow, replace bool,
+	o *Outcome, outcome *records.Line, known []feedbackRow, replace bool,
 ) (rowRef, bool, error) {
 	if f.layout.KindOf(outcome.Row) == records.Day {
 		if len(known) > 0 {
 			return 0, false, nil
 		}
-		return f.findSale(outcome, replace)
+		return f.findSale(o, outcome, replace)
 	}
 	// Rows that wait for their outcome go first, so that equal lines of an order each get one.
 	var lines [2][]records.Line

@@ -15,8 +15,9 @@ import (
 // dateByPrediction gives the outcome's undated rows the time of their prediction, if a label delay
 // or a history needs a time, or if an export can find them only by their time. If it is not known,
 // it sets Outcome.needsTime instead.
-func (o *Outcome) dateByPrediction(tx *table.Tx, layout *records.Layout) error {
-	s := tx.Schema()
+func (o *Outcome) dateByPrediction(
+	s *schemas.Schema, layout *records.Layout, countsTime func() (bool, error),
+) error {
 	needsAny := s.LabelDelay != "" || s.History != nil
 	o.Rows = slices.Clone(o.Rows)
 	for i, row := range o.Rows {
@@ -24,7 +25,7 @@ func (o *Outcome) dateByPrediction(tx *table.Tx, layout *records.Layout) error {
 		if _, dated := layout.Time(row); dated || !layout.HasTime() || kind.HasID() && !needsAny {
 			continue
 		}
-		counts, err := countsTime(tx, layout)
+		counts, err := countsTime()
 		switch {
 		case err != nil:
 			return err

@@ -89,16 +89,18 @@ func (v View) EachLine(
 }
 
 // EachExported calls `do` for the rows from files whose time lies in a closed interval. The row is
-// row i of `block`, which is valid during the call, and belongs to the import `own`.
+// row i of `block`, which is valid during the call, and belongs to the import `own`. Only imports
+// after the Unix time `after` are read.
 func (v View) EachExported(
-	layout *records.Layout, first, last float64,
+	layout *records.Layout, first, last float64, after int64,
 	do func(own *engine.ImportRecord, block *engine.Rows, i int),
 ) error {
 	imports := engine.ImportsByID(v.State.Imports)
 	var block engine.Rows
 	for _, b := range v.State.Blocks {
 		own := imports[b.ImportID]
-		if own.Feedback || !b.Times().MayOverlap(first, last) || isOnlyPosted(b, own) {
+		if own.Feedback || own.Time.Unix() <= after || !b.Times().MayOverlap(first, last) ||
+			isOnlyPosted(b, own) {
 			continue
 		}
 		if err := v.Read(b, &block); err != nil {
