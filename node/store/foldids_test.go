@@ -140,6 +140,7 @@ func TestAnOlderTableAsksOnceAboutPaddedKeys(t *testing.T) {
 		f, file := idTable(t, false, column)
 		f.passes(file("1 2.0"), false)
 		f.refuses(file("1.000 2.000"), "this id has a decimal point")
+		f.refuses(file("999.000 1000.000"), "an id such as 1.000 may mean 1 or 1000")
 		f.passes(file("1.000 2.000"), true)
 		f.passes(file("7.000"), false)
 	}

@@ -37,6 +37,13 @@ func (rs *Rounds) unmarkedEvaluators(ctx context.Context, job string, r *state.R
 		return nil
 	}
 	all := rs.presence.Survey(ctx, s, job, presence.Retention)
+	// whyWithoutLoss cannot name these nodes, because their versions are known by then.
+	unknown := slices.DeleteFunc(slices.Clone(r.Cohort),
+		func(node string) bool { return all[node].Protocol != 0 })
+	if len(unknown) > 0 {
+		rs.Config.Log.Warn("the round may have no loss, because the version of some nodes is unknown "+
+			"after a change of leader", "job", job, "round", r.Number, "nodes", firstNames(unknown))
+	}
 	return slices.DeleteFunc(slices.Clone(r.Cohort),
 		func(node string) bool { return protocol.TrainerEvaluations.In(all[node].Protocol) })
 }

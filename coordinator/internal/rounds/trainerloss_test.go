@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -107,6 +108,23 @@ func TestASumWithAnOlderNodeHasNoLoss(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheLogNamesEvaluatorsOfUnknownVersion(t *testing.T) {
+	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
+		l.arrive("a b")
+		l.submitTrainerJob(testJob)
+		r := l.invited("a b")
+		l.stop()
+		l.start()
+		var log strings.Builder
+		l.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
+		l.arrive("a")
+		unmarked := l.unmarkedEvaluators(t.Context(), testJob, r)
+		if fmt.Sprint(unmarked) != "[b]" || !strings.Contains(log.String(), "nodes=b") {
+			t.Errorf("got %v, and the log %q", unmarked, &log)
+		}
+	})
 }
 
 func TestTheGateNamesTheNodeThatMayReportAFalseLoss(t *testing.T) {

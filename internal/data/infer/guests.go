@@ -17,12 +17,8 @@ import (
 // If all guests share one customer id, strangers' orders count as one history: in history features,
 // in erasures, and in a recommender's related items, metrics and baseline.
 
-var (
-	guestWords = regexp.MustCompile(`(?i)^[^\pL\pN]*(guest|anonymous|anon|unknown|walk[ _-]?in|cash|` +
-		`not set|gast|laufkunde|散客|游客|匿名|非会员)([ _-]?(customer|user|checkout))?[^\pL\pN]*$`)
-	// placeholderIDs matches ids that may also be real, such as the first of the numbers from 0.
-	placeholderIDs = regexp.MustCompile(`^(-1|0+|9{4,})(\.0)?$`)
-)
+// placeholderIDs matches ids that may also be real, such as the first of the numbers from 0.
+var placeholderIDs = regexp.MustCompile(`^(-1|0+|9{4,})(\.0)?$`)
 
 // An id stands out if it has at least minVisits visits, and a multiple of those of any other id. The
 // share of the rows proves nothing, because one wholesaler can have most of a shop's lines.
@@ -47,7 +43,7 @@ func (c *collection) settleGuests(all *drafter, out *Draft) {
 	owner := &out.Schema.Columns[k]
 	// --missing hides such a word from the draft, but does not apply to requests and JSON posts.
 	for _, word := range dialects.Markers(c.files[0].how.Missing) {
-		if guestWords.MatchString(word) && !owner.Key {
+		if schemas.IsGuestWord(word) && !owner.Key {
 			owner.Guests = schemas.JoinGuests(owner.Guests, []string{word})
 		}
 	}
@@ -60,17 +56,26 @@ func (c *collection) settleGuests(all *drafter, out *Draft) {
 	if ids == nil {
 		return
 	}
+	q := Question{Flag: "guests", Column: customer.name,
+		Hint: "pass --guests none if every id is one customer"}
 	var findings []string
 	flags := []string{dialects.FlagText("owner", customer.name)}
 	for _, id := range ids {
-		findings = append(findings, fmt.Sprintf("the id %.40q may stand for all guests, but its %s "+
-			"would count as one customer's history", id, format.Count(visits[id], "visit")))
-		flags = append(flags, dialects.FlagText("guests", id))
+		finding := fmt.Sprintf("the id %.40q may stand for all guests, but its %s would count as one "+
+			"customer's history", id, format.Count(visits[id], "visit"))
+		if schemas.CheckGuest(id) == nil {
+			q.Proposal = append(q.Proposal, id)
+			flags = append(flags, dialects.FlagText("guests", id))
+		} else {
+			finding += "; if it is no person, leave it empty in files and requests"
+		}
+		findings = append(findings, finding)
 	}
-	out.Questions = append(out.Questions, Question{Flag: "guests", Column: customer.name,
-		Proposal: ids, Finding: strings.Join(findings, "; "),
-		Hint: "name each id for guests, as in " + strings.Join(flags, " ") + "; or pass --guests none " +
-			"if every id is one customer"})
+	q.Finding = strings.Join(findings, "; ")
+	if q.Proposal != nil {
+		q.Hint = "name each id for guests, as in " + strings.Join(flags, " ") + "; or " + q.Hint
+	}
+	out.Questions = append(out.Questions, q)
 }
 
 // visitsOf counts each customer's sessions or orders, or else the distinct times of their rows.
@@ -110,7 +115,7 @@ func sharedIDs(visits map[string]int) (shared []string) {
 		func(a, b string) int { return cmp.Or(visits[b]-visits[a], cmp.Compare(a, b)) })
 	var others []string
 	for _, id := range ids {
-		if visits[id] > 1 && guestWords.MatchString(id) { // a single visit joins no strangers
+		if visits[id] > 1 && schemas.IsGuestWord(id) { // a single visit joins no strangers
 			shared = schemas.JoinGuests(shared, []string{id})
 		} else {
 			others = append(others, id)

@@ -46,6 +46,8 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 		if !m.unifyKinds(&out, &u, uses[0]) {
 			return out, false
 		}
+		m.checkGuests(uses[0], u)
+		m.checkGuests(u, uses[0])
 		m.combine(&out, u)
 	}
 	if slices.ContainsFunc(out.Categories, schemas.IsFiller) {
@@ -179,6 +181,16 @@ func (m *merger) combineCounted(out *schemas.Column, u use) {
 	}
 }
 
+// checkGuests reports a conflict if one draft lists ids for guests that another does not, because
+// they may be the other party's customers.
+func (m *merger) checkGuests(one, other use) {
+	if ids := schemas.GuestsBeyond(one.Guests, other.Guests); len(ids) > 0 {
+		m.conflict("column %s: %s lists %s under guests, but %s does not; list the same ids in all "+
+			"drafts if no party has such a customer, or else leave them empty in the guests' rows",
+			one.Name, one.draft, schemas.QuotedList(ids), other.draft)
+	}
+}
+
 // combine adds a definition of the same kind to out.
 func (m *merger) combine(out *schemas.Column, u use) {
 	out.LongTail = out.LongTail || u.LongTail
@@ -197,11 +209,6 @@ func (m *merger) combine(out *schemas.Column, u use) {
 			"must join with --zone", out.Zone)
 	}
 	out.Max, out.Length = max(out.Max, u.Max), max(out.Length, u.Length)
-	if out.Owner && !slices.Equal(out.Guests, u.Guests) {
-		out.Guests = schemas.JoinGuests(out.Guests, u.Guests)
-		m.warn("column %s: the drafts differ in their ids for guests, and all parties will read %s as "+
-			"guests", out.Name, schemas.QuotedList(out.Guests))
-	}
 	out.Remarks = out.Remarks || u.Remarks
 	out.Counter = out.Counter || u.Counter
 	schemas.AddTimesOfDay(out, u.TimeOfDay)

@@ -59,6 +59,8 @@ func TestDrafts(t *testing.T) {
 		"shareable needs every party": {a: "{name: c, kind: category, categories: [a], shareable: true}",
 			b:    "{name: c, kind: category, categories: [a]}",
 			want: "{name: c, kind: category, categories: [a]}"},
+		"one party's guests": {a: "{name: c, owner: true}", b: `{name: c, owner: true, guests: ["0"]}`,
+			want: "conflict", message: `b lists "0" under guests, but a does not`},
 		"widest range": {a: "{name: c, kind: numeric, max: 90, longTail: true, required: true}",
 			b:    "{name: C, kind: numeric, min: -2, max: 7}",
 			want: "{name: c, kind: numeric, min: -2, max: 90, aliases: [C]}"},

@@ -2,9 +2,30 @@ package schemas
 
 import (
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
+
+var (
+	guestWords = regexp.MustCompile(`(?i)^[^\pL\pN]*(guest|anonymous|anon|unknown|walk[ _-]?in|cash|` +
+		`not set|gast|laufkunde|散客|游客|匿名|非会员)([ _-]?(customer|user|checkout))?[^\pL\pN]*$`)
+	guestNumbers = regexp.MustCompile(`^(-1|0+)(\.0)?$`)
+)
+
+// IsGuestWord reports whether an id is a well-known word for a guest.
+func IsGuestWord(id string) bool { return guestWords.MatchString(id) }
+
+// CheckGuest returns an error unless an owner column may list the id under Guests. A schema reaches
+// all nodes, so any other id could disclose a customer, or hide another party's customer.
+func CheckGuest(id string) error {
+	if IsGuestWord(id) || guestNumbers.MatchString(id) {
+		return nil
+	}
+	return fmt.Errorf("the id %s may be a person's, and other nodes see the schema, so guests accepts "+
+		"only 0, -1 and words such as guest; leave that id empty in files and requests", Quoted(id))
+}
 
 // NamesNobody reports whether a trimmed cell of an owner column has one of the column's Guests, or a
 // marker such as NA. The marker is an ordinary value if the column lists it or is part of the key.
@@ -33,6 +54,11 @@ func JoinGuests(guests, more []string) []string {
 	return guests
 }
 
+// GuestsBeyond returns the ids for guests that are not in the other list.
+func GuestsBeyond(guests, other []string) []string {
+	return slices.DeleteFunc(slices.Clone(guests), func(id string) bool { return IsGuest(other, id) })
+}
+
 func (c *Column) checkGuests() error {
 	switch {
 	case len(c.Guests) == 0:
@@ -42,6 +68,11 @@ func (c *Column) checkGuests() error {
 		return errors.New("a key column cannot list guests, because their rows would have no key")
 	case slices.ContainsFunc(c.Guests, func(id string) bool { return !Readable(id) }):
 		return errors.New("an id under guests is empty or has leading or trailing spaces")
+	}
+	for _, id := range c.Guests {
+		if err := CheckGuest(id); err != nil {
+			return err
+		}
 	}
 	return nil
 }

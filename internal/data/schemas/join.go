@@ -69,9 +69,6 @@ func (s *Schema) join(c Column, old *Column) Column {
 	}
 	c.Key, c.Entity = c.Key || old.Key, c.Entity || old.Entity
 	c.Keep = c.Keep || KeepsID(old)
-	if c.Owner {
-		c.Guests = JoinGuests(old.Guests, c.Guests)
-	}
 	switch {
 	case c.Hashed || c.Part != "":
 	case len(c.Categories) > 0:

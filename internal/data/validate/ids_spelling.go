@@ -15,6 +15,8 @@ type spelling struct {
 	// other is the first spelling that differs from that.
 	other     schemas.Spelling
 	otherLine int
+	// ambiguousLine is the first line with a schemas.AmbiguousID, or 0.
+	ambiguousLine int
 	// stored is a decimal spelling in which the table holds one of the file's ids. It matters for
 	// rows from before tables recorded their spelling.
 	stored schemas.Spelling
@@ -23,6 +25,9 @@ type spelling struct {
 // observe records the trimmed text of an id. past may be nil.
 func (s *spelling) observe(line int, c *schemas.Column, text string, past *History) {
 	own := schemas.SpellingOf(c, text)
+	if s.ambiguousLine == 0 && schemas.AmbiguousID(text) {
+		s.ambiguousLine = line
+	}
 	switch {
 	case own == schemas.NoNumber:
 		return
@@ -59,6 +64,11 @@ func (s *spelling) check(past *History, asIs bool, note *Note) *Warning {
 	switch {
 	case past.mixedIDs, s.first == schemas.NoNumber:
 		return nil
+	case s.other != schemas.NoNumber && s.ambiguousLine != 0:
+		w.Line = s.ambiguousLine
+		w.Message = "an id such as 1.000 may mean 1 or 1000, so it matches neither"
+		w.Hint = "export ids without decimals or thousands separators"
+		note.MixedIDs = asIs
 	case s.other != schemas.NoNumber:
 		w.Line = s.otherLine
 		w.Message = fmt.Sprintf("some ids have a %s, and others do not",

@@ -13,14 +13,13 @@ func TestPostsUseTheTablesGuests(t *testing.T) {
 	s := bareServer(t)
 	schema := sessionsOnlySchema("events")
 	schema.Columns = append(schema.Columns,
-		schemas.Column{Name: "user", Owner: true, Guests: []string{"guest", "-1", "a"}})
+		schemas.Column{Name: "user", Owner: true, Guests: []string{"guest", "-1"}})
 	schema.Complete()
 	withTables(t, s, t.TempDir(), schema)
 	table, err := s.deps.tableByName("events")
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The item "a" is no guest.
 	wantRows(t, s, "events/rows", "", `{"session":"s","item":"a","user":"Guest"}`, 200, `"added":1,`)
 	wantRows(t, s, "events/rows", "", `{"session":"s","item":"a","user":-1}`, 200, `"added":1,`)
 	wantRows(t, s, "events/rows?missing=NA", "", "at,session,item,user\n,s,b,guest\n", 200, `"added":1,`)
@@ -47,7 +46,7 @@ func TestPredictionsAndFeedbackUseTheTablesGuests(t *testing.T) {
 	}
 	schema := *s.deps.Tables.Main().Schema()
 	schema.Columns = slices.Clone(schema.Columns)
-	schema.Columns[schemas.ColumnIndex(&schema, "customer")].Guests = []string{"GUEST", "i8"}
+	schema.Columns[schemas.ColumnIndex(&schema, "customer")].Guests = []string{"GUEST"}
 	_, err := s.deps.Tables.SetSchema(schema.Name, &schema)
 	s.must(err)
 	if got := s.ranking("customer=guest", ""); got != nobody {
@@ -59,7 +58,7 @@ func TestPredictionsAndFeedbackUseTheTablesGuests(t *testing.T) {
 	}
 	taken, err = s.addFeedback(Feedback{PredictionID: s.offer("customer=c1", "").id, Outcome: "i8"})
 	if err != nil || taken.Examples != 1 {
-		t.Errorf("an outcome that is also an id for guests: %+v, %v", taken, err)
+		t.Errorf("a customer's feedback: %+v, %v", taken, err)
 	}
 }
 

@@ -71,8 +71,12 @@ func (v *interview) askGuests() ([]Flag, error) {
 	if f == nil {
 		return nil, nil
 	}
-	answer, err := v.askAbout(f, question{text: "Which ids stand for guests?", options: f.Proposal,
-		several: true, words: none, proposal: f.Proposal})
+	q := question{text: "Which ids stand for guests?", options: f.Proposal, several: true,
+		words: none, proposal: f.Proposal}
+	if q.proposal == nil {
+		q.proposal = none
+	}
+	answer, err := v.askAbout(f, q)
 	flags := flagsFor(f.Flag, answer)
 	owner := Flag{"owner", f.Column}
 	if err != nil || slices.Equal(answer, none) || v.Given("owner") || slices.Contains(v.flags, owner) {

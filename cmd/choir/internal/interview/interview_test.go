@@ -147,3 +147,13 @@ func TestGuestsAreNamedWithTheirColumn(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIDThatMayBeAPersonsIsNotProposedForGuests(t *testing.T) {
+	v := &interview{Config: Config{Out: io.Discard},
+		current: Draft{Questions: []infer.Question{{Flag: "guests", Column: "card"}}},
+		prompt:  prompt{in: bufio.NewReader(strings.NewReader("\n")), out: io.Discard}}
+	flags, err := v.askGuests()
+	if got := Command(nil, flags); err != nil || got != "choir --guests none" {
+		t.Errorf("got %s, %v", got, err)
+	}
+}

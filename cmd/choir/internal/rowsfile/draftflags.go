@@ -32,7 +32,7 @@ type DraftFlags struct {
 	PublicValues []string `help:"Declare this column's values public, such as a catalogue or the names of classes. The schema then also lists those of fewer than three customers. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Pending      []string `help:"A value of the label that means that the outcome is not known yet, such as shipped, or none. Can be repeated. Required if --positive chooses among more than two values." placeholder:"VALUE" sep:"none" group:"Label and time:"`
 	Cancelled    []string `help:"A status of order lines that are no sales, such as 9, or none. Can be repeated. Required if a purchase log or a forecast from order lines has unknown statuses." placeholder:"VALUE" sep:"none" group:"Columns:"`
-	Guests       []string `help:"An id in the --owner column that stands for all guests, such as guest or 0, or none. Can be repeated. Required if an id seems to do so." placeholder:"ID" sep:"none" group:"Columns:"`
+	Guests       []string `help:"An id that stands for all guests in the --owner column of every file: 0, -1, a word such as guest, or none. Can be repeated. Required if an id seems to do so." placeholder:"ID" sep:"none" group:"Columns:"`
 	Kind         []string `help:"Read a column as numeric, category, id, text, boolean, time or duration. Can be repeated. Default: inferred." placeholder:"COLUMN=KIND" sep:"none" group:"Columns:"`
 }
 

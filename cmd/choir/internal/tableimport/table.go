@@ -93,6 +93,11 @@ func (f TableFlag) setSchema(
 		}
 		if hasRows(all, name) {
 			read = ignoredButStored(held, schema)
+			if err := checkGuestsKept(held, schema); err != nil && widen {
+				fmt.Fprintf(t.Err, "note: %v\n", err)
+			} else if err != nil {
+				return h, usererr.WithHint(err, "keep them in the file, or delete all imports first")
+			}
 		}
 		// A routine import or a new invitation must not undo the owner's declaration.
 		noCustomers, logged = held.NoCustomers, schemas.LogsPredictions(held)
@@ -159,6 +164,21 @@ func keepUnshared(t *cli.Terminal, held, schema *schemas.Schema) {
 		fmt.Fprintf(t.Err, "note: table %s does not share the values of %s; to mark them as shareable, "+
 			"run choir data schema FILE\n", held.Name, schemas.QuotedList(kept))
 	}
+}
+
+// checkGuestsKept returns an error if a schema lacks ids that a table with rows lists under guests.
+func checkGuestsKept(held, schema *schemas.Schema) error {
+	for _, c := range schema.Columns {
+		k := schemas.ColumnIndex(held, c.Name)
+		if k < 0 {
+			continue
+		}
+		if ids := schemas.GuestsBeyond(held.Columns[k].Guests, c.Guests); len(ids) > 0 {
+			return fmt.Errorf("table %s keeps the ids %s under guests, because their rows are stored "+
+				"without a customer", held.Name, schemas.QuotedList(ids))
+		}
+	}
+	return nil
 }
 
 const ignoreHint = "to remove the column: (1) delete all imports; (2) set the schema; (3) import " +

@@ -112,7 +112,7 @@ func (im *Importer) successor(
 	if err != nil {
 		return nil, err
 	}
-	if given, err = keepTimes(held, given); err != nil {
+	if given, err = keepCellRules(held, given); err != nil {
 		return nil, err
 	}
 	schema, older := given, held
@@ -132,9 +132,9 @@ func (im *Importer) successor(
 	return schema.WithZone(cmp.Or(given.Zone(), held.Zone())), nil
 }
 
-// keepTimes returns the given schema with the table's settings for reading times, so that a later
-// file repeats the stored rows with the same times.
-func keepTimes(held, given *schemas.Schema) (*schemas.Schema, error) {
+// keepCellRules returns the given schema with the table's settings for reading times and guests, so
+// that a later file repeats the stored rows with the same values.
+func keepCellRules(held, given *schemas.Schema) (*schemas.Schema, error) {
 	next := *given
 	next.Columns = slices.Clone(given.Columns)
 	for i := range next.Columns {
@@ -152,6 +152,9 @@ func keepTimes(held, given *schemas.Schema) (*schemas.Schema, error) {
 		}
 		schemas.AddTimesOfDay(c, was.TimeOfDay)
 		c.Counter = c.Counter || was.Counter
+		if c.Owner {
+			c.Guests = schemas.JoinGuests(was.Guests, c.Guests)
+		}
 	}
 	return &next, nil
 }

@@ -29,6 +29,8 @@ type Owned struct {
 	// Ambiguous lists the tables that have rows under an id such as 1.000 instead of 1, or the other
 	// way round. Those rows are not included, because they may be another customer's.
 	Ambiguous []string `json:"tables_with_ambiguous_id,omitempty"`
+	// AsGuest lists the tables that read the id as a guest's, and so store its rows without it.
+	AsGuest []string `json:"tables_with_id_for_guests,omitempty"`
 	// TrainerData is true if the node's external trainer may read its own data, which choir cannot
 	// search. The node sets this field.
 	TrainerData bool `json:"trainer_data,omitempty"`
@@ -197,7 +199,14 @@ func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, er
 	o := &Owned{who: who, covered: linked.all(), Tombstone: n.tombstoneOf(who)}
 	o.suspended = n.Policy.IsSuspended(who)
 	o.twins = forget.Twins(id)
-	return o, n.searchAll(ctx, o, values)
+	err = n.searchAll(ctx, o, values)
+	isGuest := func(c schemas.Column) bool { return schemas.IsGuest(c.Guests, id) }
+	for _, t := range o.Tables {
+		if s := o.schemas[t.Name]; s != nil && slices.ContainsFunc(s.Columns, isGuest) {
+			o.AsGuest = append(o.AsGuest, t.Name)
+		}
+	}
+	return o, err
 }
 
 func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {

@@ -31,8 +31,9 @@ backups still contain the rows, and federated models do not change. Personal mod
 and retrained. Tables that are declared with choir data schema --no-customers are skipped.
 
 E-mail addresses match in any case. The ids 1 and 1.000 are two customers; if rows of the other one
-remain, the command exits with code 1. Rows without a customer are not searched, unless they belong
-to one of the customer's orders. See docs/how-to/retention.md.
+remain, the command exits with code 1. It also does so for an id that a table lists under guests.
+Rows without a customer are not searched, unless they belong to one of the customer's orders. See
+docs/how-to/retention.md.
 
 In an event log, --owner also erases the guest events in the customer's sessions. --session erases
 the events of one session that name no customer.
@@ -74,6 +75,9 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(o.Ambiguous) > 0 {
 		return usererr.WithHint(errors.New("the erasure is partial: "+c.ambiguousText(o)),
 			c.ambiguousHint())
+	}
+	if len(o.AsGuest) > 0 {
+		return usererr.WithHint(errors.New("the erasure is partial: "+asGuestText(o)), asGuestHint)
 	}
 	var reasons, hints []string
 	for _, name := range o.Gaps() {

@@ -105,7 +105,7 @@ func searchShop(
 	if len(o.Ambiguous) > 0 {
 		parts = append(parts, "rows under an ambiguous spelling")
 	}
-	ownerless := len(o.Unowned)+len(o.Colliding) > 0 ||
+	ownerless := len(o.Unowned)+len(o.Colliding)+len(o.AsGuest) > 0 ||
 		slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Ownerless > 0 })
 	return shopSearchResult{strings.Join(parts, " and "), ownerless, o.Err()}
 }

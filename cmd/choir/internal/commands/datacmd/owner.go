@@ -110,6 +110,9 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 	if len(o.Ambiguous) > 0 {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", f.ambiguousText(o), f.ambiguousHint())
 	}
+	if len(o.AsGuest) > 0 {
+		fmt.Fprintf(w, "%s\n  fix: %s\n", asGuestText(o), asGuestHint)
+	}
 	for _, gap := range o.Gaps() {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node))
 	}
@@ -117,6 +120,14 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone, f.noun()))
 	}
 }
+
+func asGuestText(o *store.Owned) string {
+	return "these tables list the id under guests, so they store its rows without a customer, and " +
+		"cannot find them: " + strings.Join(o.AsGuest, ", ")
+}
+
+const asGuestHint = "if the id is a real customer, delete all imports, remove it from guests with " +
+	"choir data schema FILE, and import the files again"
 
 func (f ownerFlags) ambiguousText(o *store.Owned) string {
 	return fmt.Sprintf("these tables have rows of the id %s, which may be the same %s or another "+

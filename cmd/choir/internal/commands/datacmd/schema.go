@@ -175,6 +175,12 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")
 	}
+	for _, col := range schema.Columns {
+		if len(col.Guests) > 0 {
+			fmt.Fprintf(t.Out, "guests: %s; in column %s, these ids name no customer\n",
+				schemas.QuotedList(col.Guests), col.Name)
+		}
+	}
 	tab := cli.NewDataTable("COLUMN", "KIND", "VALUES", "REQUIRED")
 	pixels := schema.Image != nil &&
 		!slices.ContainsFunc(schema.Columns,
