@@ -3,7 +3,9 @@ package inference
 import (
 	"math"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
@@ -161,12 +163,47 @@ func (s *Server) readExtended(
 			err = nil
 		}
 	}
+	p.offsets = timeOffsets(schema, read, space.columns)
 	sent := emailAliases(schema, read, space.columns, len(rows))
 	if own.Grow {
 		sent = append(sent, replacedValues(schema, read, space.columns, rows, !warnings.Empty())...)
 	}
 	p.rawInputs = packRawInputs(sent)
 	return err
+}
+
+// timeOffsets returns the lowest and the highest offset from UTC among the times of parsed inputs.
+func timeOffsets(schema *schemas.Schema, in inputs, columns []schemas.Values) (offsets [2]int32) {
+	i := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	if i < 0 {
+		return offsets
+	}
+	k := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == schema.Columns[i].Name })
+	if k < 0 {
+		return offsets
+	}
+	found := false
+	add := func(text string) {
+		t, err := schemas.ReadTime(strings.TrimSpace(text), time.UTC)
+		_, seconds := t.Zone()
+		switch offset := int32(seconds); {
+		case err != nil || offset == 0:
+		case found:
+			offsets = [2]int32{min(offsets[0], offset), max(offsets[1], offset)}
+		default:
+			offsets = [2]int32{offset, offset}
+			found = true
+		}
+	}
+	for _, text := range columns[k].Texts {
+		add(text)
+	}
+	for _, value := range columns[k].Mixed {
+		if text, ok := value.(string); ok {
+			add(text)
+		}
+	}
+	return offsets
 }
 
 func hasPart(columns []schemas.Column) bool {

@@ -140,6 +140,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	for i, o := range outcomes {
 		outcomes[i].Undated = p.resent && p.undated[o.row]
 		outcomes[i].Zoneless = p.zoneless || zoneless
+		outcomes[i].Offsets = p.offsets
 		outcomes[i].Resent = p.resent
 		if !p.resent {
 			outcomes[i].Predicted = p.at.Unix()

@@ -39,6 +39,7 @@ type prediction struct {
 	undated []bool
 	// zoneless is true if the request gave the time of at least one row without a time zone.
 	zoneless bool
+	offsets  [2]int32 // see store.Outcome.Offsets
 
 	// `extended` is the release's schema plus the columns and values that only the node's table
 	// has. It is nil if no such schema was needed. extendedRows holds the inputs as parsed with
@@ -105,6 +106,7 @@ type predictionEntry struct {
 	// rawValues is the length of the prediction's rawInputs, which are stored directly after its
 	// rows.
 	rawValues int32
+	offsets   [2]int32 // see store.Outcome.Offsets
 
 	zoneless bool // true if the request gave a time without a time zone
 	erased   bool // true if the inputs were overwritten because a customer was erased
@@ -128,7 +130,7 @@ func (m *recentPredictions) add(p *prediction) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := predictionEntry{id: p.id, at: p.at.UnixNano(), model: m.retainModel(p), count: int32(p.count),
-		zoneless: p.zoneless}
+		zoneless: p.zoneless, offsets: p.offsets}
 	if len(p.rows) > 0 {
 		rows := append(slices.Clip(p.rows), p.extendedRows...)
 		if p.rawInputs != nil {
@@ -282,7 +284,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	}
 	r := m.ring[n%uint64(len(m.ring))]
 	p := &prediction{id: id, model: m.models[r.model].model, count: int(r.count),
-		at: time.Unix(0, r.at), zoneless: r.zoneless}
+		at: time.Unix(0, r.at), zoneless: r.zoneless, offsets: r.offsets}
 	if r.width == 0 {
 		return p
 	}

@@ -35,6 +35,9 @@ type Outcome struct {
 	// been erased: the timestamp may be a local time, so the row may predate the erasure even if it
 	// looks newer.
 	Zoneless bool
+	// Offsets holds the lowest and the highest offset from UTC with which the request wrote its times,
+	// in seconds. They differ if the times span a change to or from summer time.
+	Offsets [2]int32
 	// Predicted is the Unix time of the prediction, or 0 if it is not known.
 	Predicted int64
 	// Resent is true if the client sent the inputs again. A row without ids then needs its own time.
@@ -200,6 +203,9 @@ func admitOutcomes(
 
 func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace bool) error {
 	if err := tx.RepairFeedbackIndex(); err != nil {
+		return err
+	}
+	if err := useLocalTimes(tx, outcomes); err != nil {
 		return err
 	}
 	for _, o := range outcomes {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/series"
 	"choir.example/node/store/internal/engine"
 )
@@ -23,8 +24,11 @@ func (p *planner) checkLostTimes(ctx context.Context) (err error) {
 	if err != nil || !timed {
 		return err
 	}
-	return p.rejectTimes("the times have no time of day, unlike those of earlier files",
-		"export them with their time of day; a spreadsheet may have dropped it")
+	hint := "export them with their time of day; a spreadsheet may have dropped it"
+	if p.layout.Kind() == records.Day {
+		hint += "; to do without, pass --as-is and, if the file repeats stored rows, " + p.replaceHint()
+	}
+	return p.rejectTimes("the times have no time of day, unlike those of earlier files", hint)
 }
 
 // hasOnlyDates reports whether the file's times are written as dates, or are midnights of several

@@ -3,6 +3,8 @@ package ingest
 import (
 	"fmt"
 	"math"
+
+	"choir.example/internal/data/records"
 )
 
 // rounding finds the stored rows that a file repeats with more or less precise times, as when a
@@ -95,10 +97,19 @@ func (p *planner) checkRounding(r *rounding, stored rowSet) error {
 	case r.coarser > 0 && r.file.mostlyWhole():
 		return p.rejectTimes(fmt.Sprintf(text, p.countRows(r.coarser), p.filesOf(stored),
 			"this file's times have", r.lost),
-			"export them with their "+r.lost+"; a spreadsheet may have changed them")
+			"export them with their "+r.lost+"; a spreadsheet may have changed them; to do without, "+
+				p.replaceHint())
 	case r.finer > 0 && !r.file.mostlyWhole():
 		return p.rejectTimes(fmt.Sprintf(text, p.countRows(r.finer), p.filesOf(stored),
-			"the stored times have", r.lost), "delete the earlier imports that it overlaps")
+			"the stored times have", r.lost), p.replaceHint())
 	}
 	return nil
+}
+
+// replaceHint says how a file can take the place of the stored rows of its days.
+func (p *planner) replaceHint() string {
+	if p.onlyAdds || p.declared != "" && p.declared != records.Complete {
+		return "delete the earlier imports that it overlaps"
+	}
+	return "pass --replace once, with a file that has all rows of its days"
 }

@@ -102,7 +102,11 @@ func (p *planner) checkShift(shift shiftEvidence, stored rowSet) error {
 		message += "; only some of the times have an offset, and the zone of the others may be wrong"
 	}
 	hint := "delete the earlier imports that it overlaps, and import them with the right --zone"
-	if zone := p.src.CSV.Review.Zone; zone != "" {
+	isLocal := func(r *engine.ImportRecord) bool { return mayHaveLocalTimes(p.tx.Schema(), r) }
+	switch zone := p.src.CSV.Review.Zone; {
+	case zone == "" && slices.ContainsFunc(p.tx.Base().Imports, isLocal):
+		hint = p.storedLocalTimesHint()
+	case zone != "":
 		hint = fmt.Sprintf("times without an offset were read in %s, so pass the right --zone; if the "+
 			"earlier files were read in a wrong zone, delete their imports first", zone)
 	}

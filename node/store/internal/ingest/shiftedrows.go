@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 )
@@ -103,7 +104,6 @@ func (p *planner) checkShiftedPosts(ctx context.Context) error {
 	cause := ""
 	hint := "set --zone to the time zone of this file; unless that is UTC, first delete the imports " +
 		"of earlier files that it overlaps, and import those with --zone too"
-	const postAgain = "delete the import of the posted rows, and post times with an offset such as +08:00"
 	switch shift := shifts.common(p.in.period); {
 	case p.onlyDates && copies > 0:
 		cause = ", because the file's times have no time of day"
@@ -112,10 +112,10 @@ func (p *planner) checkShiftedPosts(ctx context.Context) error {
 		cause = ", because the file's times have no time zone"
 	case mayShift(twins, own) && twins&unrecordedClock != 0:
 		cause = ", because version 6 did not record whether posted times had a zone"
-		hint = "if they had none, " + postAgain
+		hint = "if they had none: " + p.storedLocalTimesHint()
 	case mayShift(twins, own):
 		cause = ", because the posted rows had local times"
-		hint = postAgain
+		hint = p.storedLocalTimesHint()
 	case shift.all.copies > 0:
 		copies = shift.all.copies
 		cause = ", because the file has them " + shiftText(shift.seconds)
@@ -138,7 +138,8 @@ func (p *planner) countRows(n int) string {
 func (p *planner) rejectTimes(message, hint string) error {
 	w := validate.Warning{Kind: validate.Dates, Level: validate.Likely, Message: message, Hint: hint}
 	_, err := new(validate.Review).Decide(p.src.Name, []validate.Warning{w}, false)
-	return err
+	return usererr.WithHint(err, "nothing was imported; follow the advice above, and use --as-is alone "+
+		"only if no row would be stored twice")
 }
 
 // mayBeCopy reports whether a file's row at one time may repeat a posted row at another.
