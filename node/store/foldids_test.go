@@ -1,11 +1,13 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"choir.example/internal/usererr"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -124,7 +126,7 @@ func TestIDsWhosePointMaySeparateThousands(t *testing.T) {
 		f.passes(file("7.000"), false)
 		for id, want := range map[string]int{"1": 2, "1.000": 1, "1000": 1, "2": 0, "2.000": 1, "7": 0} {
 			owned := f.owner(id)
-			hasTwin := id != "1000" && id != "2.000"
+			hasTwin := id != "2.000"
 			if owned.Count() != want || (owned.Ambiguous != nil) != hasTwin {
 				t.Errorf("%s: %s has %d rows, and twins in %v", column, id, owned.Count(), owned.Ambiguous)
 			}
@@ -161,6 +163,59 @@ func TestErasuresFindPaddedIDsInAnOlderTable(t *testing.T) {
 	if left := f.owner("1").Ambiguous; left != nil {
 		t.Errorf("1.000 remains in %v", left)
 	}
+}
+
+func TestErasuresReportIDsWithThousandsSeparators(t *testing.T) {
+	f, file := idTable(t, true, `"kind":"id",`+hashedOwner)
+	f.passes(file("1.006 1.234.567 2007 3008"), false)
+	f.erase("1006")
+	for _, id := range []string{"1006", "1,006", "1234567", "2.007"} {
+		if owned := f.owner(id); owned.Count() != 0 || owned.Ambiguous == nil {
+			t.Errorf("%s has %d rows, and twins in %v", id, owned.Count(), owned.Ambiguous)
+		}
+	}
+	for _, id := range []string{"1.006", "3008"} {
+		if owned := f.owner(id); owned.Count() != 1 || owned.Ambiguous != nil {
+			t.Errorf("%s has %d rows, and twins in %v", id, owned.Count(), owned.Ambiguous)
+		}
+	}
+}
+
+func TestTheHintForPaddedKeysWarnsOfDuplicates(t *testing.T) {
+	f, file := idTable(t, false, `"kind":"key","key":true`)
+	f.passes(file("1 2"), false)
+	for _, ids := range []string{"1.000 2.000", "2.000 1000.000"} {
+		_, err := f.take(file(ids), false)
+		hinted, ok := errors.AsType[*usererr.Hinted](err)
+		if !ok || !strings.Contains(hinted.Hint, "without decimals") ||
+			!strings.Contains(hinted.Hint, "again") {
+			t.Errorf("%s: %#v", ids, err)
+		}
+	}
+}
+
+func TestAnUnlistedWordForGuestsStopsAFile(t *testing.T) {
+	const owner = `"kind":"id",` + hashedOwner
+	const refusal = "day.csv:3: column who: this id may stand for all guests"
+	f, file := idTable(t, true, owner+`,"guests":["guest"]`)
+	f.passes(file("a guest Guest 0 0 Cash"), true) // confirms nothing
+	f.refuses(file("b anonymous Anonymous"), refusal)
+	f.passes(file("b anonymous Anonymous"), true)
+	f.restart()
+	f.passes(file("c anonymous anonymous"), false)
+
+	f, file = idTable(t, true, owner)
+	f.passes(file("a 0 0 Cash"), false)
+	f.refuses(file("b 散客 散客"), refusal)
+	s := *f.named("t").Schema()
+	s.Columns = slices.Clone(s.Columns)
+	s.Columns[0].Guests = []string{"散客"}
+	_, err := f.SetSchema("t", &s)
+	f.ok(err)
+	f.passes(file("b 散客 散客"), false)
+
+	f, file = idTable(t, true, owner+`,"key":true`)
+	f.passes(file("guest anonymous"), false)
 }
 
 func TestATableKeepsItsGuests(t *testing.T) {

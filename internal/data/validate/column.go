@@ -14,6 +14,7 @@ type Column struct {
 	ids         ids
 	percentages percentages
 	spelling    spelling
+	guests      guestWords
 	duration    durationLabel
 
 	missing   int  // number of rows in which the value is missing
@@ -120,7 +121,7 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 		warning = jump
 	}
 	for _, w := range []*Warning{warning, negative, c.ids.check(past, asIs, &note),
-		c.spelling.check(past, asIs, &note)} {
+		c.spelling.check(past, asIs, &note), c.guests.check(past, asIs, &note)} {
 		if w != nil {
 			w.Column = name
 			all = append(all, *w)

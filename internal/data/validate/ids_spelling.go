@@ -17,6 +17,8 @@ type spelling struct {
 	otherLine int
 	// ambiguousLine is the first line with a schemas.AmbiguousID, or 0.
 	ambiguousLine int
+	// paddedKey is true if such an id identifies rows. Version 6 stored the key 1.000 as 1.
+	paddedKey bool
 	// stored is a decimal spelling in which the table holds one of the file's ids. It matters for
 	// rows from before tables recorded their spelling.
 	stored schemas.Spelling
@@ -27,6 +29,7 @@ func (s *spelling) observe(line int, c *schemas.Column, text string, past *Histo
 	own := schemas.SpellingOf(c, text)
 	if s.ambiguousLine == 0 && schemas.AmbiguousID(text) {
 		s.ambiguousLine = line
+		s.paddedKey = c.Kind == schemas.Key || c.Key && !c.Hashed
 	}
 	switch {
 	case own == schemas.NoNumber:
@@ -61,6 +64,10 @@ func (s *spelling) check(past *History, asIs bool, note *Note) *Warning {
 	note.MixedIDs = past.mixedIDs
 	w := &Warning{Kind: Spelling, Level: Certain, Line: s.line, Hint: "77, 77.0 and 77,0 can count " +
 		"as different ids, because the schema lacks foldIds; export ids in one spelling"}
+	if s.paddedKey && table == schemas.NoNumber && past.imports > 0 {
+		w.advice = "export these keys without decimals, as in 12 for 12.000; use --as-is only if the " +
+			"separator marks thousands, because it adds stored rows with such keys again"
+	}
 	switch {
 	case past.mixedIDs, s.first == schemas.NoNumber:
 		return nil

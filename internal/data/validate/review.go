@@ -42,6 +42,8 @@ type Warning struct {
 
 	partial bool         // the jump in scale affects only some of the rows
 	code    reasons.Code // direction (up or down) of a sudden change of scale
+	// advice replaces the usual hint of a rejected import, which offers --as-is for any correct file.
+	advice string
 }
 
 // Kind is the category of a warning.
@@ -61,6 +63,7 @@ const (
 	Spelling              // an id may be written as 77, 77.0 or 77,0
 	Negative              // a label that is a duration is negative
 	Zone                  // times have a zone abbreviation, and need a zone that fits it
+	Guests                // one customer id may stand for all guests
 )
 
 // Level is the strength of the evidence for a warning.
@@ -117,6 +120,9 @@ type Review struct {
 	Daily bool
 	// Draft is true if the file is being drafted. A draft itself asks about negative durations.
 	Draft bool
+	// Import is true if the file is being imported into a table. Only then is it checked for guests,
+	// because a draft asks about them itself.
+	Import bool
 
 	Notes  Notes     // output: metadata that the table should store
 	Warned []Warning // output: warnings that did not reject the file
@@ -163,7 +169,7 @@ const maxListed = 8
 // warnings. Set `asIs` if the user has confirmed that the file is correct. Decide then considers
 // only warnings about ambiguous values (the kind [Notation]).
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
-	var stops []string
+	var stops, advice []string
 	onlyZone := true
 	r.Warned = nil
 	for _, w := range all {
@@ -172,6 +178,9 @@ func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []strin
 		case w.Level >= Likely:
 			stops = append(stops, w.Text(file))
 			onlyZone = onlyZone && w.Kind == Zone
+			if w.advice != "" && !slices.Contains(advice, w.advice) {
+				advice = append(advice, w.advice)
+			}
 		default:
 			r.Warned, warnings = append(r.Warned, w), append(warnings, w.Text(file))
 		}
@@ -182,6 +191,9 @@ func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []strin
 	err = usererr.WithKind(errors.New(strings.Join(truncate(stops, file), "\n")), ErrRejected)
 	if onlyZone {
 		err = usererr.WithKind(err, ErrZone)
+	}
+	if r.Import && advice != nil {
+		err = usererr.WithHint(err, "nothing was imported; "+strings.Join(advice, "; "))
 	}
 	return nil, err
 }

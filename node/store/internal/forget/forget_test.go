@@ -200,7 +200,8 @@ func TestAnAmbiguousIDMatchesOnlyAsItIsSpelt(t *testing.T) {
 			}
 		}
 	}
-	if !named(t, "1000.000").Has(schemas.HashOwner("1000")) || Twins("1000") != nil {
+	if !named(t, "1000.000").Has(schemas.HashOwner("1000")) ||
+		Twins("1000.000").Has(schemas.HashOwner("1")) {
 		t.Error("1000.000 can only mean 1000")
 	}
 }

@@ -48,7 +48,7 @@ const maxZeros = 6
 
 // Named returns the Person with the given id. An id that starts with schemas.SessionPrefix names a
 // session, as well as any customer whose id is spelt that way. An id never matches its
-// schemas.PaddedTwins. The error never contains the id.
+// records.TwinIDs. The error never contains the id.
 func Named(id string) (Person, error) {
 	if id = strings.TrimSpace(id); id == "" {
 		return nil, errors.New("the customer id is empty")
@@ -77,9 +77,9 @@ func Named(id string) (Person, error) {
 	return slices.Compact(who), nil
 }
 
-// Twins returns the Person who has the schemas.PaddedTwins of an id. It is empty for most ids.
+// Twins returns the Person who has the records.TwinIDs of an id. It may be empty.
 func Twins(id string) (twins Person) {
-	for _, twin := range schemas.PaddedTwins(strings.TrimSpace(id)) {
+	for _, twin := range records.TwinIDs(strings.TrimSpace(id)) {
 		who, _ := Named(twin) // a twin is not empty
 		twins = twins.With(who)
 	}

@@ -14,7 +14,7 @@ func (im *Importer) fileValidator() *validate.Review {
 	sn := im.table.Snapshot()
 	defer sn.Close()
 	past, _ := columnHistory(sn)
-	review := &validate.Review{Past: past, Keyed: true}
+	review := &validate.Review{Past: past, Keyed: true, Import: true}
 	review.Newest, review.Daily = newestTime(sn)
 	return review
 }

@@ -26,8 +26,8 @@ type Owned struct {
 	// Colliding lists the tables with an owner column that is hashed to so few values that
 	// different owners share a value. Such a column is not searched.
 	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
-	// Ambiguous lists the tables that have rows under an id such as 1.000 instead of 1, or the other
-	// way round. Those rows are not included, because they may be another customer's.
+	// Ambiguous lists the tables that have rows under an id such as 1.000 instead of 1 or 1000, or the
+	// other way round. Those rows are not included, because they may be another customer's.
 	Ambiguous []string `json:"tables_with_ambiguous_id,omitempty"`
 	// AsGuest lists the tables that read the id as a guest's, and so store its rows without it.
 	AsGuest []string `json:"tables_with_id_for_guests,omitempty"`

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
@@ -131,7 +132,7 @@ const asGuestHint = "if the id is a real customer, delete all imports, remove it
 
 func (f ownerFlags) ambiguousText(o *store.Owned) string {
 	return fmt.Sprintf("these tables have rows of the id %s, which may be the same %s or another "+
-		"one, because a separator before 000 may mark thousands: %s", f.twins(), f.noun(),
+		"one, because a point or comma may separate thousands: %s", f.twins(), f.noun(),
 		strings.Join(o.Ambiguous, ", "))
 }
 
@@ -140,9 +141,9 @@ func (f ownerFlags) ambiguousHint() string {
 		f.twins(), f.noun())
 }
 
-// twins returns the ids that differ from the given one only by three decimals.
+// twins returns the ids that differ from the given one only by three decimals or by separators.
 func (f ownerFlags) twins() string {
-	return strings.Join(schemas.PaddedTwins(strings.TrimSpace(cmp.Or(f.Session, f.Owner))), " or ")
+	return strings.Join(records.TwinIDs(strings.TrimSpace(cmp.Or(f.Session, f.Owner))), " or ")
 }
 
 // hasSessions reports whether one of the searched tables has a session column.
