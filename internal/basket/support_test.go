@@ -209,7 +209,8 @@ func TestCustomersOwnLinksNeedNoThreshold(t *testing.T) {
 func TestCustomerGivesNoSupportLongAfterSigningIn(t *testing.T) {
 	long := views(4, slices.Repeat([]float64{10}, maxPast+1)...)
 	long[0].customer = 7
-	l := eventsOf(eventSchema(t, 200), visitBy(7, 1, 10, 150), views(2, 10, 150), views(3, 10, 150), long)
+	l := eventsOf(eventSchema(t, 200), visitBy(7, 1, 10, 150), views(2, 10, 150),
+		views(3, 10, 150), long)
 	if got := votesFor(NewRecommender(Fit(l), l, allowAll), bySession(4), 150); got != nil {
 		t.Errorf("two other visitors give the signals %v", got)
 	}

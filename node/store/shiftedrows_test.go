@@ -344,7 +344,8 @@ func TestFeedbackFindsItsSaleOrNeedsATime(t *testing.T) {
 			t.Errorf("%s: %+v, %v", id, taken, err)
 		}
 	}
-	if taken, err := send("new", schemas.Row{math.NaN(), 7, 0}, true); err != nil || taken.Corrected != 1 {
+	undated := schemas.Row{math.NaN(), 7, 0}
+	if taken, err := send("new", undated, true); err != nil || taken.Corrected != 1 {
 		t.Errorf("an undated correction: %+v, %v", taken, err)
 	}
 }

@@ -18,7 +18,8 @@ func TestFeedbackWithOffsetsFindsLocalSales(t *testing.T) {
 	}
 	const file = "age,income,colour,member,y,at\n30,30,,,true,2026-03-28 19:53:12\n" +
 		"31,30,,,true,2026-03-29 10:00:05\n"
-	if _, err := s.deps.Store.Import(t.Context(), strings.NewReader(file), store.Source{Name: "a"}); err != nil {
+	source := store.Source{Name: "a"}
+	if _, err := s.deps.Store.Import(t.Context(), strings.NewReader(file), source); err != nil {
 		t.Fatal(err)
 	}
 	id := predictionOf(t, s, `{"inputs":[{"name":"age","datatype":"FP64","shape":[2],"data":[30,31]},

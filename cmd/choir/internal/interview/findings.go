@@ -105,7 +105,8 @@ func mayHideOpenRows(t *columntable.Table) bool {
 	has := func(meaning columntable.Meaning) bool {
 		return slices.ContainsFunc(t.Values, func(v columntable.Value) bool { return v.Meaning == meaning })
 	}
-	return t != nil && t.Named(columntable.Time) != nil && has(columntable.No) && !has(columntable.Pending)
+	return t != nil && t.Named(columntable.Time) != nil && has(columntable.No) &&
+		!has(columntable.Pending)
 }
 
 // askLateTime asks about a doubtful time column, such as one that open rows lack.

@@ -23,16 +23,17 @@ func mayHaveLocalTimes(s *schemas.Schema, r *engine.ImportRecord) bool {
 	return r.Clocks&validate.LocalClock != 0 || !r.Sourced && timezone.IsUTC(cmp.Or(s.Zone(), "UTC"))
 }
 
-// storedLocalTimesHint is for a file with true times that meets rows with local ones. The table's zone
-// must change first, or feedback with local times would keep arriving as UTC.
+// storedLocalTimesHint is for a file with true times that meets rows with local ones. The table's
+// zone must change first, or feedback with local times would keep arriving as UTC.
 func (p *planner) storedLocalTimesHint() string {
-	const steps = "run choir data schema --zone with the local zone, then delete every import that had " +
-		"local times, even of feedback or posted rows, and import those files again"
+	const steps = "run choir data schema --zone with the local zone, then delete every import that " +
+		"had local times, even of feedback or posted rows, and import those files again"
 	isZoned := func(r *engine.ImportRecord) bool { return r.Clocks&validate.ZonedClock != 0 }
 	if slices.ContainsFunc(p.tx.Base().Imports, isZoned) {
 		return steps
 	}
-	return "to keep all rows, export local times without an offset and pass no --zone; otherwise " + steps
+	return "to keep all rows, export local times without an offset and pass no --zone; otherwise " +
+		steps
 }
 
 // zonedRow is a row of an outcome without ids, whose local time differs from its stored one.
@@ -93,7 +94,8 @@ func zonedRows(s *schemas.Schema, layout *records.Layout, outcomes []Outcome) (r
 				continue
 			}
 			times := []float64{at}
-			for _, offset := range []float64{offsetAt(at, zone), float64(o.Offsets[0]), float64(o.Offsets[1])} {
+			offsets := []float64{offsetAt(at, zone), float64(o.Offsets[0]), float64(o.Offsets[1])}
+			for _, offset := range offsets {
 				if !slices.Contains(times, at+offset) {
 					times = append(times, at+offset)
 				}

@@ -90,7 +90,8 @@ func (r *rounding) add(at float64, mayBeDate bool, stored []storedTime) {
 	}
 }
 
-// checkRounding rejects a file if it shares a row with an import, and only one has mostly whole times.
+// checkRounding rejects a file if it shares a row with an import, and only one has mostly whole
+// times.
 func (p *planner) checkRounding(r *rounding, stored rowSet) error {
 	const text = "%s may repeat those of %s, and would then be stored twice, because %s no %s"
 	switch {
