@@ -64,6 +64,26 @@ func TestFeedbackAfterAnExportIsStoredWhateverItsOutcome(t *testing.T) {
 	}
 }
 
+// Predictions of the same second would share a key, and so overwrite each other's labels.
+func TestAGuessedTimeNeverBecomesAKey(t *testing.T) {
+	for _, delay := range []string{"", "30d"} {
+		schema := nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"paid","ignore":["id"],
+			"columns":[{"name":"at","kind":"time","key":true},
+			{"name":"price","kind":"numeric","max":9},{"name":"paid","kind":"boolean"}]}`)
+		schema.LabelDelay = delay
+		e := newEventTable(t, schema)
+		e.file(equalSales(today + " 09:00,false"))
+		_, err := equalPrediction{math.NaN(), 0}.send(e, 0, 1, true)
+		if err == nil || !strings.Contains(err.Error(), "include the input at") {
+			t.Errorf("delay %q, without a time: %v", delay, err)
+		}
+		taken, err := equalPrediction{todayAt(12 * time.Hour), 0}.send(e, 1, 1, false)
+		if err != nil || len(taken.Added[0]) != 1 {
+			t.Errorf("delay %q, with a time: %+v, %v", delay, taken, err)
+		}
+	}
+}
+
 func TestAnExportedSaleServesOnePrediction(t *testing.T) {
 	for _, at := range []float64{math.NaN(), todayAt(0)} {
 		for _, delay := range []string{"", "30d"} {

@@ -56,8 +56,12 @@ func (c *collection) settleGuests(all *drafter, out *Draft) {
 	if ids == nil {
 		return
 	}
+	declined := "--guests none"
+	if slices.ContainsFunc(ids, schemas.IsGuestWord) {
+		declined += " --as-is" // imports refuse such a word too
+	}
 	q := Question{Flag: "guests", Column: customer.name,
-		Hint: "pass --guests none if every id is one customer"}
+		Hint: "pass " + declined + " if every id is one customer"}
 	var findings []string
 	flags := []string{dialects.FlagText("owner", customer.name)}
 	for _, id := range ids {

@@ -84,7 +84,7 @@ func TestDraftAsksAboutOneIDForAllGuests(t *testing.T) {
 	missing := func(id string) string { return `customer_id: the id "` + id + `".*\n.*` }
 	checkDrafts(t, map[string]draftCase{
 		"a word": {files: log("Guest", 50),
-			refusal: missing("Guest") + "--owner customer_id --guests Guest;.*--guests none"},
+			refusal: missing("Guest") + "--owner customer_id --guests Guest;.*--guests none --as-is"},
 		"a placeholder":            {files: log("0", 10), refusal: missing("0") + "--guests 0"},
 		"a busy id":                {files: log("500", 2), refusal: missing("500") + "--guests none"},
 		"another finding's answer": {files: log("500", 2), asIs: true, refusal: missing("500")},

@@ -14,7 +14,8 @@ import (
 )
 
 var errWhichSale = errors.New("the table has an exported sale with the same inputs, but it may " +
-	"belong to another prediction; include a key or the sale's exact time in predictions")
+	"belong to another prediction; include a key or the sale's exact time in predictions, and set " +
+	"the zone of local times with choir data schema --zone")
 
 // exportedSales holds the rows from files around one day, so that the outcomes of a request share
 // one reading.

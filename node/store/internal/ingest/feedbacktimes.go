@@ -35,6 +35,10 @@ func (o *Outcome) dateByPrediction(
 			timeAt, _ := s.Place(timeColumn(s))
 			o.Rows[i] = slices.Clone(row)
 			o.Rows[i][timeAt] = float64(o.Predicted)
+			if kind != records.Key && layout.KindOf(o.Rows[i]) == records.Key {
+				return fmt.Errorf("the time is part of the table's key, so it cannot be guessed; "+
+					"include the input %s in predictions", timeColumn(s))
+			}
 			o.Undated = true // so that the guess cannot make the row look newer than an erasure
 			o.guessed = kind != records.Key
 		}
