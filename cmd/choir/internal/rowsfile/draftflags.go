@@ -20,7 +20,7 @@ type DraftFlags struct {
 	Key        []string `help:"A column that identifies each row, or none. Repeat the flag for a key of several columns. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Group      string   `help:"The column that identifies rows that belong together, such as the order number, or none. Such rows share their split, and later exports update them together. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
 	Inherit    []string `help:"A column whose empty cells take the value from the first row of their group, or none. Can be repeated. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
-	Owner      string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
+	Owner      string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred." placeholder:"COLUMN" group:"Customers:"`
 	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Without customers, --group is the receipt. Default: inferred." group:"Label and time:"`
 	Session    string   `help:"The column that identifies a visit, or none. It makes the rows an event log, in which guests need no customer ID. Default: inferred." placeholder:"COLUMN" group:"Event logs:"`
 	Event      string   `help:"The column that says what the visitor did, or none. List the values that mean a purchase, as in action=buy,order. Default: inferred." placeholder:"COLUMN[=VALUE,...]" group:"Event logs:"`
@@ -32,7 +32,7 @@ type DraftFlags struct {
 	PublicValues []string `help:"Declare this column's values public, such as a catalogue or the names of classes. The schema then also lists those of fewer than three customers. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Pending      []string `help:"A value of the label that means that the outcome is not known yet, such as shipped, or none. Can be repeated. Required if --positive chooses among more than two values." placeholder:"VALUE" sep:"none" group:"Label and time:"`
 	Cancelled    []string `help:"A status of order lines that are no sales, such as 9, or none. Can be repeated. Required if a purchase log or a forecast from order lines has unknown statuses." placeholder:"VALUE" sep:"none" group:"Columns:"`
-	Guests       []string `help:"An id that stands for all guests in the --owner column of every file: 0, -1, a word such as guest, or none. Can be repeated. Required if an id seems to do so." placeholder:"ID" sep:"none" group:"Columns:"`
+	Guests       []string `help:"An id that stands for all guests in the --owner column of every file: 0, -1, a word such as guest, or none. Can be repeated. Required if an id seems to do so." placeholder:"ID" sep:"none" group:"Customers:"`
 	Kind         []string `help:"Read a column as numeric, category, id, text, boolean, time or duration. Can be repeated. Default: inferred." placeholder:"COLUMN=KIND" sep:"none" group:"Columns:"`
 }
 
