@@ -18,9 +18,18 @@ func Run(f func()) {
 		defer close(done)
 		// The thread is never unlocked, so it exits with the goroutine.
 		runtime.LockOSThread()
-		// If this is not permitted, f runs at normal priority.
-		_ = syscall.Setpriority(syscall.PRIO_PROCESS, syscall.Gettid(), Niceness)
+		lower(syscall.Gettid())
 		f()
 	}()
 	<-done
+}
+
+// lower gives a thread the priority Niceness, unless its priority is lower already. If this is not
+// permitted, the thread keeps its priority.
+func lower(thread int) {
+	// The system call returns 20 minus the nice value.
+	priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, thread)
+	if err == nil && 20-priority < Niceness {
+		_ = syscall.Setpriority(syscall.PRIO_PROCESS, thread, Niceness)
+	}
 }
