@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/present/advice"
@@ -206,9 +207,9 @@ func (c *eraseCommand) packOwnerID(t *cli.Terminal) ([]byte, error) {
 			"use a different reason, or omit it")
 	}
 	// A node cannot report this, because its answer must not depend on the customer.
-	if schemas.PaddedTwins(id) != nil {
-		fmt.Fprintln(t.Err, "warning: ids such as 1 and 1.000 are different, because the point may "+
-			"separate thousands; if a shop pads its ids to three decimals, order both spellings")
+	if records.TwinIDs(id) != nil {
+		fmt.Fprintln(t.Err, "warning: ids such as 1 and 1.000, or 1006 and 1.006, are different; if a "+
+			"shop writes its ids with three decimals or thousands separators, order each spelling")
 	}
 	return secret, nil
 }
