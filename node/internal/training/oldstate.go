@@ -18,8 +18,8 @@ import (
 // Up to version 6, a node stored the personal tensors together with any state that the trainer had
 // not marked as erasable, such as a Flower client's context.state. It sealed no state with the key
 // of a table. Only the job's model says where the tensors end, so the files are migrated as soon as
-// the node has one. Until then, they end whole with an erasure or with any row of any table, because
-// the job's own is unknown.
+// the node has one. Until then, they end whole with an erasure or with any row of any table,
+// because the job's own is unknown.
 const (
 	oldPersonalPart statePart = "personal-"
 	oldErasablePart statePart = "trainer-"

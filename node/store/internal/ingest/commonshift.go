@@ -55,7 +55,8 @@ func between(times []storedTime, first, last float64) []storedTime {
 	return times[from:to]
 }
 
-// shiftFinder finds an offset by which a file repeats stored rows, whatever is known of their zones.
+// shiftFinder finds an offset by which a file repeats stored rows, whatever is known of their
+// zones.
 type shiftFinder map[overlap.Hash][]shiftedRow
 
 type shiftedRow struct {

@@ -14,8 +14,8 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// mayHaveLocalTimes reports whether an import is of a file whose local times may have been stored as
-// UTC. Version 6 kept no record of that.
+// mayHaveLocalTimes reports whether an import is of a file whose local times may have been stored
+// as UTC. Version 6 kept no record of that.
 func mayHaveLocalTimes(s *schemas.Schema, r *engine.ImportRecord) bool {
 	if r.Open || r.Feedback {
 		return false

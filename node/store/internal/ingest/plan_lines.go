@@ -341,8 +341,8 @@ func (p *planner) inPeriod(l *line) bool {
 	return period.first <= at && at <= period.last
 }
 
-// leavesPeriod reports whether a stored line was read in another zone, and its local time is outside
-// the file's period.
+// leavesPeriod reports whether a stored line was read in another zone, and its local time is
+// outside the file's period.
 func (p *planner) leavesPeriod(l line, row *storedRow) bool {
 	at, dated := l.time()
 	if !dated {

@@ -12,8 +12,8 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// maxComparedRows bounds the memory of checkShiftedFiles. A file that shifts more rows shows that in
-// the newest ones too.
+// maxComparedRows bounds the memory of checkShiftedFiles. A file that shifts more rows shows that
+// in the newest ones too.
 const maxComparedRows = 1 << 17
 
 // exportedRows describes the rows of earlier files near a file's period that it does not repeat.
@@ -177,8 +177,8 @@ func (p *planner) repeatsBlock(b *engine.Block) bool {
 	return true
 }
 
-// hasOtherForm reports whether a stored time from an import may be shifted against the file's times,
-// because only one side had an offset. Version 6 kept no record of that.
+// hasOtherForm reports whether a stored time from an import may be shifted against the file's
+// times, because only one side had an offset. Version 6 kept no record of that.
 func (p *planner) hasOtherForm(r *engine.ImportRecord, at float64) bool {
 	own := p.src.CSV.Review
 	if mayShift(own.Clocks, r.Clocks) || mayShift(r.Clocks, own.Clocks) {

@@ -42,8 +42,8 @@ func keyHasTime(s *schemas.Schema) bool {
 		func(c schemas.Column) bool { return c.Key && c.Kind == schemas.Time })
 }
 
-// isRepeated reports whether the file has a stored row at its stored time. In a series whose key has
-// a time, a shifted row pairs with its neighbour, so only equal values show that.
+// isRepeated reports whether the file has a stored row at its stored time. In a series whose key
+// has a time, a shifted row pairs with its neighbour, so only equal values show that.
 func (p *planner) isRepeated(ref rowRef) bool {
 	return p.equal.has(ref) || p.index == nil && p.paired.has(ref)
 }
@@ -162,8 +162,8 @@ func mayShift(a, b validate.Clocks) bool {
 }
 
 // untimedHash returns a function that hashes what a row is apart from its time: an order line's
-// number and item, or a sale's customer and inputs. `amounts` includes a numeric label, which may be
-// all that tells the steps of a series apart.
+// number and item, or a sale's customer and inputs. `amounts` includes a numeric label, which may
+// be all that tells the steps of a series apart.
 func (p *planner) untimedHash(amounts bool) func(schemas.Row) overlap.Hash {
 	s := p.tx.Schema()
 	if p.events {
