@@ -42,7 +42,7 @@ func TestAnotherSpellingOfIDsStopsAFile(t *testing.T) {
 	const float, integer = "this id has a decimal point", "this id has no decimal point"
 	for name, files := range map[string][]file{
 		"always integers": {{ids: "77"}, {ids: "78 C1.0"}},
-		"always floats":   {{ids: "77.0"}, {ids: "78.0"}, {ids: "guest"}, {ids: "79.0"}},
+		"always floats":   {{ids: "77.0"}, {ids: "78.0"}, {ids: "anna"}, {ids: "79.0"}},
 		"floats are confirmed once": {{ids: "77"}, {"77.0", "day.csv:2: column who: " + float},
 			{ids: "78.0"}},
 		"integers after floats": {{ids: "77.0"}, {"77", integer}, {ids: "78"}, {ids: "79.0"}},
@@ -198,15 +198,15 @@ func TestAnUnlistedWordForGuestsStopsAFile(t *testing.T) {
 	const owner = `"kind":"id",` + hashedOwner
 	const refusal = "day.csv:3: column who: this id may stand for all guests"
 	f, file := idTable(t, true, owner+`,"guests":["guest"]`)
-	f.passes(file("a guest Guest 0 0 Cash"), true) // confirms nothing
+	f.passes(file("a guest Guest 0 0"), true) // confirms nothing
 	f.refuses(file("b anonymous Anonymous"), refusal)
 	f.passes(file("b anonymous Anonymous"), true)
 	f.restart()
 	f.passes(file("c anonymous anonymous"), false)
 
 	f, file = idTable(t, true, owner)
-	f.passes(file("a 0 0 Cash"), false)
-	f.refuses(file("b 散客 散客"), refusal)
+	f.passes(file("a 0 0"), false)
+	f.refuses(file("b 散客"), refusal)
 	s := *f.named("t").Schema()
 	s.Columns = slices.Clone(s.Columns)
 	s.Columns[0].Guests = []string{"散客"}

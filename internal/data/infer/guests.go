@@ -33,8 +33,8 @@ const (
 // guests returns the ids that the caller has declared to stand for guests.
 func (ch *Choices) guests() []string { return schemas.JoinGuests(nil, named(ch.Guests...)) }
 
-// settleGuests asks about the ids in the owner column that seem to stand for many people, unless the
-// caller has decided.
+// settleGuests asks about the ids in the owner column that seem to stand for many people, unless
+// the caller has decided.
 func (c *collection) settleGuests(all *drafter, out *Draft) {
 	k := slices.IndexFunc(out.Schema.Columns, isOwner)
 	if k < 0 {
@@ -119,7 +119,7 @@ func sharedIDs(visits map[string]int) (shared []string) {
 		func(a, b string) int { return cmp.Or(visits[b]-visits[a], cmp.Compare(a, b)) })
 	var others []string
 	for _, id := range ids {
-		if visits[id] > 1 && schemas.IsGuestWord(id) { // a single visit joins no strangers
+		if schemas.IsGuestWord(id) {
 			shared = schemas.JoinGuests(shared, []string{id})
 		} else {
 			others = append(others, id)

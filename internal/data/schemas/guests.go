@@ -15,7 +15,10 @@ var (
 )
 
 // IsGuestWord reports whether an id is a well-known word for a guest.
-func IsGuestWord(id string) bool { return guestWords.MatchString(id) }
+func IsGuestWord(id string) bool {
+	// Most ids have a digit, and so need no slow comparison with the words.
+	return !strings.ContainsAny(id, "0123456789") && guestWords.MatchString(id)
+}
 
 // CheckGuest returns an error unless an owner column may list the id under Guests. A schema reaches
 // all nodes, so any other id could disclose a customer, or hide another party's customer.
@@ -27,8 +30,9 @@ func CheckGuest(id string) error {
 		"only 0, -1 and words such as guest; leave that id empty in files and requests", Quoted(id))
 }
 
-// NamesNobody reports whether a trimmed cell of an owner column has one of the column's Guests, or a
-// marker such as NA. The marker is an ordinary value if the column lists it or is part of the key.
+// NamesNobody reports whether a trimmed cell of an owner column has one of the column's Guests, or
+// a marker such as NA. The marker is an ordinary value if the column lists it or is part of the
+// key.
 func NamesNobody(c *Column, text string) bool {
 	return c.Owner && !c.Key &&
 		(IsGuest(c.Guests, text) || IsMissingWord(text) && !slices.Contains(c.Categories, text))

@@ -97,6 +97,9 @@ var (
 	ErrRejected = errors.New("the file failed data validation")
 	// ErrZone is wrapped together with ErrRejected if all such warnings have the kind Zone.
 	ErrZone = errors.New("the times need another time zone")
+	// ErrGuests is wrapped together with ErrRejected if all such warnings have the kind Guests.
+	ErrGuests = errors.New("this id may stand for all guests, but its rows would count as one " +
+		"customer's history")
 	// ErrTotals is wrapped by the error for a row of totals, which can be skipped like a bad row.
 	ErrTotals = errors.New("this looks like a row of totals")
 )
@@ -120,7 +123,7 @@ type Review struct {
 	Daily bool
 	// Draft is true if the file is being drafted. A draft itself asks about negative durations.
 	Draft bool
-	// Import is true if the file is being imported into a table. Only then is it checked for guests,
+	// Import is true if the rows are being added to a table. Only then are they checked for guests,
 	// because a draft asks about them itself.
 	Import bool
 
@@ -171,6 +174,7 @@ const maxListed = 8
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
 	var stops, advice []string
 	onlyZone := true
+	onlyGuests := true
 	r.Warned = nil
 	for _, w := range all {
 		switch {
@@ -178,6 +182,7 @@ func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []strin
 		case w.Level >= Likely:
 			stops = append(stops, w.Text(file))
 			onlyZone = onlyZone && w.Kind == Zone
+			onlyGuests = onlyGuests && w.Kind == Guests
 			if w.advice != "" && !slices.Contains(advice, w.advice) {
 				advice = append(advice, w.advice)
 			}
@@ -191,6 +196,9 @@ func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []strin
 	err = usererr.WithKind(errors.New(strings.Join(truncate(stops, file), "\n")), ErrRejected)
 	if onlyZone {
 		err = usererr.WithKind(err, ErrZone)
+	}
+	if onlyGuests {
+		err = usererr.WithKind(err, ErrGuests)
 	}
 	if r.Import && advice != nil {
 		err = usererr.WithHint(err, "nothing was imported; "+strings.Join(advice, "; "))

@@ -11,9 +11,9 @@ import (
 // A parsed row holds only the hash of a customer's e-mail address as it was written. An erasure
 // must find the address in any case, so a cached prediction keeps the aliases with its raw inputs.
 
-// emailAliases returns the aliases of the customers in a request. `columns` holds the values as the
-// client sent them.
-func emailAliases(
+// customerInputs returns the aliases and the unlisted guest words among a request's customers.
+// `columns` holds the values as the client sent them.
+func customerInputs(
 	s *schemas.Schema, in inputs, columns []schemas.Values, rows int,
 ) (all []rawInput) {
 	for k := range s.Columns {
@@ -27,12 +27,15 @@ func emailAliases(
 			if alias, ok := records.EmailAlias(id); ok {
 				all = append(all, rawInput{Row: n, Alias: alias})
 			}
+			if id != "" && schemas.IsGuestWord(id) && !schemas.NamesNobody(c, id) {
+				all = append(all, rawInput{Row: n, Guest: id})
+			}
 		}
 	}
 	return all
 }
 
-// fileAliases is emailAliases for a batch of a file.
+// fileAliases returns the aliases of the customers in a batch of a file.
 func fileAliases(table *schemas.Schema, ids scoring.Identifiers, rows int) (all []rawInput) {
 	for _, c := range table.Columns {
 		for n := 0; c.Owner && n < min(rows, len(ids[c.Name])); n++ {

@@ -164,7 +164,7 @@ func (s *Server) readExtended(
 		}
 	}
 	p.offsets = timeOffsets(schema, read, space.columns)
-	sent := emailAliases(schema, read, space.columns, len(rows))
+	sent := customerInputs(schema, read, space.columns, len(rows))
 	if own.Grow {
 		sent = append(sent, replacedValues(schema, read, space.columns, rows, !warnings.Empty())...)
 	}

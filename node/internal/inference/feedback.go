@@ -120,7 +120,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
-	outcomes, guests, err := f.outcomes(sent, examples, now)
+	outcomes, guests, err := f.outcomes(table, sent, examples, now)
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ type outcome struct {
 //
 // It skips and counts the rows that lack a required owner, as an import does.
 func (f *Feedback) outcomes(
-	sent *inputRestorer, rows []schemas.Row, now time.Time,
+	table *store.Store, sent *inputRestorer, rows []schemas.Row, now time.Time,
 ) (all []outcome, guests int, _ error) {
 	own := sent.growth.Schema()
 	// The feedback applies either to all of the prediction's rows or to just one. `first` is the
@@ -59,6 +59,9 @@ func (f *Feedback) outcomes(
 			o.ID = fmt.Sprintf("%s/%d", f.PredictionID, number+i)
 		}
 		if err := sent.restore(o.row, rows[i]); err != nil {
+			return nil, 0, err
+		}
+		if err := sent.settleGuest(table, o.row, rows[i]); err != nil {
 			return nil, 0, err
 		}
 		if lacksRequiredOwner(own, rows[i]) {

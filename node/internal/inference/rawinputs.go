@@ -28,6 +28,8 @@ type rawInput struct {
 	Value  any    `json:"v"` // decoded JSON value
 	// Alias is set instead of the column and value, for a further id of the row's customer.
 	Alias float64 `json:"a,omitempty"`
+	// Guest is set instead of all those, if the row's customer is an unlisted guest word.
+	Guest string `json:"g,omitempty"`
 }
 
 // maxRawInputBytes is the maximum length of an unknown text value that the prediction cache keeps

@@ -189,7 +189,7 @@ func TestFeedbackIsValidatedAfterConcurrentGrowth(t *testing.T) {
 	id, _ := hex.DecodeString(f.PredictionID)
 	p, from := s.recent.find([16]byte(id), s.deps.Now()), table.Schema()
 	sent := &inputRestorer{growth: growth.New(from), p: p}
-	outcomes, _, err := f.outcomes(sent, s.rowsForStore(p, from), s.deps.Now())
+	outcomes, _, err := f.outcomes(nil, sent, s.rowsForStore(p, from), s.deps.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -98,7 +98,7 @@ func TestDraftAsksAboutOneIDForAllGuests(t *testing.T) {
 			refusal: `leave it empty.*\n[^-]*--guests none`},
 		"no column": {files: log("0", 10), flags: DraftFlags{Guests: all("0")},
 			refusal: "requires --owner"},
-		"one visit": {files: log("Cash", 1000), want: all("baskets: true")},
+		"one visit": {files: log("Cash", 1000), refusal: "--guests none --as-is"},
 		"a declared id in an event log": {files: all(events),
 			flags: DraftFlags{Owner: "user_id", Guests: all("Guest")}, want: all(`guests: \[Guest\]`)},
 		"a good customer": {files: log("500", 5), want: all("baskets: true")},

@@ -94,7 +94,7 @@ func (im *Importer) batchValidator() *validate.Review {
 		}
 		m.stop = sn.AfterErase(m.clear)
 	}
-	return &validate.Review{Past: m.past, Recent: m.recent}
+	return &validate.Review{Past: m.past, Recent: m.recent, Import: true}
 }
 
 // invalidate marks the cached statistics as outdated. They are reloaded from the stored rows when

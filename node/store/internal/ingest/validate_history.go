@@ -110,6 +110,15 @@ func (im *Importer) Spellings() (found schemas.Spellings) {
 	return found
 }
 
+// NoGuests reports whether the node owner has confirmed that words such as guest are customers in
+// the named column.
+func (im *Importer) NoGuests(column string) bool {
+	sn := im.table.Pin()
+	defer sn.Close()
+	return slices.ContainsFunc(sn.State().Imports,
+		func(r *engine.ImportRecord) bool { return r.Notes[column].NoGuests })
+}
+
 // numberColumns maps the names of a schema's numeric columns to their offsets in a row. It omits a
 // quantity column and the columns of an event log, whose scale is not validated.
 func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
