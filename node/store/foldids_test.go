@@ -196,17 +196,19 @@ func TestTheHintForPaddedKeysWarnsOfDuplicates(t *testing.T) {
 
 func TestAnUnlistedWordForGuestsStopsAFile(t *testing.T) {
 	const owner = `"kind":"id",` + hashedOwner
-	const refusal = "day.csv:3: column who: this id may stand for all guests"
+	refusal := func(id string) string { return `day.csv:3: column who: the id "` + id + `" may stand` }
 	f, file := idTable(t, true, owner+`,"guests":["guest"]`)
 	f.passes(file("a guest Guest 0 0"), true) // confirms nothing
-	f.refuses(file("b anonymous Anonymous"), refusal)
+	f.refuses(file("b anonymous Anonymous"), refusal("anonymous"))
 	f.passes(file("b anonymous Anonymous"), true)
 	f.restart()
 	f.passes(file("c anonymous anonymous"), false)
+	f.refuses(file("anonymous Cash"), refusal("Cash"))
 
 	f, file = idTable(t, true, owner)
 	f.passes(file("a 0 0"), false)
-	f.refuses(file("b 散客"), refusal)
+	f.refuses(file("b 散客"), refusal("散客"))
+	f.refuses(file("b ｇｕｅｓｔ"), refusal("ｇｕｅｓｔ"))
 	s := *f.named("t").Schema()
 	s.Columns = slices.Clone(s.Columns)
 	s.Columns[0].Guests = []string{"散客"}
@@ -215,7 +217,8 @@ func TestAnUnlistedWordForGuestsStopsAFile(t *testing.T) {
 	f.passes(file("b 散客 散客"), false)
 
 	f, file = idTable(t, true, owner+`,"key":true`)
-	f.passes(file("guest anonymous"), false)
+	f.refuses(file("a guest"), "leave out its rows")
+	f.passes(file("a guest"), true)
 }
 
 func TestATableKeepsItsGuests(t *testing.T) {

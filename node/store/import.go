@@ -141,9 +141,8 @@ func (s *Store) Complete(ctx context.Context, until time.Time) (matured int, err
 // previously imported into the table.
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
-// NoGuests reports whether an import has confirmed that words such as guest are customers in the
-// named column.
-func (s *Store) NoGuests(column string) bool { return s.importer.NoGuests(column) }
+// IsCustomer reports whether an import has confirmed a guest word as a customer in a column.
+func (s *Store) IsCustomer(column, id string) bool { return s.importer.IsCustomer(column, id) }
 
 // Spellings returns how imports have written the table's hashed ids.
 func (s *Store) Spellings() schemas.Spellings { return s.importer.Spellings() }

@@ -47,12 +47,13 @@ func (c *collection) settleGuests(all *drafter, out *Draft) {
 			owner.Guests = schemas.JoinGuests(owner.Guests, []string{word})
 		}
 	}
-	if c.choices.Guests != nil {
-		return
-	}
 	customer, _ := all.findColumn(owner.Name) // a drafted column exists
 	visits := all.visitsOf(customer, out.Schema)
 	ids := sharedIDs(visits)
+	if c.choices.Guests != nil {
+		out.Questions = append(out.Questions, confirmWords(owner, ids)...)
+		return
+	}
 	if ids == nil {
 		return
 	}
@@ -67,11 +68,14 @@ func (c *collection) settleGuests(all *drafter, out *Draft) {
 	for _, id := range ids {
 		finding := fmt.Sprintf("the id %.40q may stand for all guests, but its %s would count as one "+
 			"customer's history", id, format.Count(visits[id], "visit"))
-		if schemas.CheckGuest(id) == nil {
+		switch {
+		case owner.Key:
+			finding += "; if it is no person, remove its rows"
+		case schemas.CheckGuest(id) != nil:
+			finding += "; if it is no person, leave it empty in files and requests"
+		default:
 			q.Proposal = append(q.Proposal, id)
 			flags = append(flags, dialects.FlagText("guests", id))
-		} else {
-			finding += "; if it is no person, leave it empty in files and requests"
 		}
 		findings = append(findings, finding)
 	}
@@ -80,6 +84,24 @@ func (c *collection) settleGuests(all *drafter, out *Draft) {
 		q.Hint = "name each id for guests, as in " + strings.Join(flags, " ") + "; or " + q.Hint
 	}
 	out.Questions = append(out.Questions, q)
+}
+
+// confirmWords asks about the guest words among the ids that the owner column does not list, because
+// an import would refuse them.
+func confirmWords(owner *schemas.Column, ids []string) (questions []Question) {
+	for _, id := range ids {
+		if !schemas.IsGuestWord(id) || schemas.IsGuest(owner.Guests, id) {
+			continue
+		}
+		remedy := "add " + dialects.FlagText("guests", id)
+		if owner.Key {
+			remedy = "remove its rows"
+		}
+		questions = append(questions, Question{Flag: "as-is", Column: owner.Name,
+			Finding: fmt.Sprintf("the id %.40q would count as one real customer", id),
+			Hint:    "if it stands for guests, " + remedy + "; otherwise pass --as-is"})
+	}
+	return questions
 }
 
 // visitsOf counts each customer's sessions or orders, or else the distinct times of their rows.

@@ -8,17 +8,32 @@ import (
 	"strings"
 )
 
+// GuestWords is a set of well-known words for guests. Tables store it, so each word keeps its bit.
+type GuestWords uint32
+
 var (
-	guestWords = regexp.MustCompile(`(?i)^[^\pL\pN]*(guest|anonymous|anon|unknown|walk[ _-]?in|cash|` +
-		`not set|gast|laufkunde|散客|游客|匿名|非会员)([ _-]?(customer|user|checkout))?[^\pL\pN]*$`)
+	// guestWords has one group for each bit of a GuestWords. Add new words at the end.
+	guestWords = regexp.MustCompile(`(?i)^[^\pL\pN]*(?:(guest)|(anonymous)|(anon)|(unknown)|` +
+		`(walk[ _-]?in)|(cash)|(not set)|(gast)|(laufkunde)|(散客)|(游客)|(匿名)|(非会员))` +
+		`(?:[ _-]?(?:customer|user|checkout))?[^\pL\pN]*$`)
 	guestNumbers = regexp.MustCompile(`^(-1|0+)(\.0)?$`)
 )
 
-// IsGuestWord reports whether an id is a well-known word for a guest.
-func IsGuestWord(id string) bool {
+// GuestWordOf returns the word for guests that an id spells, or the empty set.
+func GuestWordOf(id string) GuestWords {
 	// Most ids have a digit, and so need no slow comparison with the words.
-	return !strings.ContainsAny(id, "0123456789") && guestWords.MatchString(id)
+	if strings.ContainsAny(id, "0123456789") {
+		return 0
+	}
+	groups := guestWords.FindStringSubmatch(Narrow(id))
+	if groups == nil {
+		return 0
+	}
+	return 1 << slices.IndexFunc(groups[1:], func(word string) bool { return word != "" })
 }
+
+// IsGuestWord reports whether an id is a well-known word for a guest.
+func IsGuestWord(id string) bool { return GuestWordOf(id) != 0 }
 
 // CheckGuest returns an error unless an owner column may list the id under Guests. A schema reaches
 // all nodes, so any other id could disclose a customer, or hide another party's customer.
@@ -26,8 +41,9 @@ func CheckGuest(id string) error {
 	if IsGuestWord(id) || guestNumbers.MatchString(id) {
 		return nil
 	}
-	return fmt.Errorf("the id %s may be a person's, and other nodes see the schema, so guests accepts "+
-		"only 0, -1 and words such as guest; leave that id empty in files and requests", Quoted(id))
+	return fmt.Errorf("the id %s may be a person's, and other nodes see the schema, so guests "+
+		"accepts only 0, -1 and words such as guest; leave that id empty in files and requests",
+		Quoted(id))
 }
 
 // NamesNobody reports whether a trimmed cell of an owner column has one of the column's Guests, or

@@ -50,8 +50,8 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 	if schemas.SpellingMatters(ch.schema, c) && x > 0 {
 		ch.columns[k].spelling.observe(*ch.Line, c, strings.TrimSpace(text), ch.review.Past[c.Name])
 	}
-	if ch.review.Import && c.Owner && !c.Key { // a key column cannot list guests
-		ch.columns[k].guests.observe(*ch.Line, c, strings.TrimSpace(text), x)
+	if ch.review.Import && c.Owner {
+		ch.columns[k].guests.observe(*ch.Line, c, strings.TrimSpace(text), x, ch.review.Past[c.Name])
 	}
 	switch {
 	case Identifies(c) && !ch.NoIDs:

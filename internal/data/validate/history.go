@@ -23,8 +23,8 @@ type Note struct {
 	CommaIDs bool `json:"comma_ids,omitempty"`
 	MixedIDs bool `json:"mixed_ids,omitempty"`
 	Jumped   bool `json:"jumped,omitempty"` // a jump in scale was detected
-	// the node owner confirmed that ids such as "guest" are real customers
-	NoGuests bool `json:"no_guests,omitempty"`
+	// the guest words, such as Cash, that the node owner confirmed as real customers
+	Customers schemas.GuestWords `json:"customers,omitempty"`
 	// the node owner confirmed that the new scale is correct
 	Confirmed bool `json:"confirmed,omitempty"`
 	// the scale changed in only some rows, so both scales are valid
@@ -80,7 +80,7 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 		old.Clocks |= note.Clocks
 		old.Sign = max(old.Sign, note.Sign)
 		old.MixedIDs = old.MixedIDs || note.MixedIDs
-		old.NoGuests = old.NoGuests || note.NoGuests
+		old.Customers |= note.Customers
 		if note.Units != "" {
 			old.Former = note.Former
 		}
@@ -105,9 +105,9 @@ type History struct {
 	Bound float64
 
 	units, former, digits string
-	spelling              schemas.Spelling // see Note.spelling
-	mixedIDs              bool             // see Note
-	noGuests              bool             // see Note
+	spelling              schemas.Spelling   // see Note.spelling
+	mixedIDs              bool               // see Note
+	customers             schemas.GuestWords // see Note
 	sign                  Sign
 	hashes                map[float64]bool // a sample of the stored ids; see Hash
 	negatives             Negatives        // of all sampled values, in the column's unit
@@ -161,7 +161,7 @@ func (p *History) StartImport(note Note) {
 	p.spelling = cmp.Or(p.spelling, note.spelling())
 	p.sign = max(p.sign, note.Sign)
 	p.mixedIDs = p.mixedIDs || note.MixedIDs
-	p.noGuests = p.noGuests || note.NoGuests
+	p.customers |= note.Customers
 	p.wasEmpty = p.wasEmpty || note.Void || p.currentFill.isEmpty()
 	p.currentFill, p.from, p.absent = fillRate{}, note.Since, note.Absent
 	switch {

@@ -97,9 +97,6 @@ var (
 	ErrRejected = errors.New("the file failed data validation")
 	// ErrZone is wrapped together with ErrRejected if all such warnings have the kind Zone.
 	ErrZone = errors.New("the times need another time zone")
-	// ErrGuests is wrapped together with ErrRejected if all such warnings have the kind Guests.
-	ErrGuests = errors.New("this id may stand for all guests, but its rows would count as one " +
-		"customer's history")
 	// ErrTotals is wrapped by the error for a row of totals, which can be skipped like a bad row.
 	ErrTotals = errors.New("this looks like a row of totals")
 )

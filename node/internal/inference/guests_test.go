@@ -81,14 +81,17 @@ func TestAnUnlistedGuestWordStopsAPost(t *testing.T) {
 	schema.Complete()
 	withTables(t, s, t.TempDir(), schema)
 	const event = `{"session":"s","item":"a","user":"Anonymous"}`
-	wantRows(t, s, "events/rows", "", event, 400, "column user: this id may stand for all guests")
-	wantRows(t, s, "events/rows", "", event, 400, `"hint":"add the id to the owner column`)
+	wantRows(t, s, "events/rows", "", event, 400, `as in guests: [\"Anonymous\"]`)
+	wantRows(t, s, "events/rows", "", event, 400, `"hint":"apply a changed schema`)
 	wantRows(t, s, "events/rows?as_is", "", event, 200, `"added":1,`)
 	wantRows(t, s, "events/rows", "", event, 200, `"added":1,`)
+	const another = `{"session":"s","item":"a","user":"guest"}`
+	wantRows(t, s, "events/rows", "", another, 400, "may stand for all guests")
 }
 
 func TestAnUnlistedGuestWordStopsFeedbackUntilItIsListed(t *testing.T) {
 	s := newBasketShop(t)
+	s.post("rows?as_is", s.header+"900,Cash,2026-03-11 10:00,i8,1\n") // confirms only this word
 	feedback := Feedback{PredictionID: s.offer("customer=Guest", "").id, Outcome: "i8"}
 	if taken, err := s.addFeedback(feedback); !errors.Is(err, validate.ErrGuests) {
 		t.Fatalf("got %+v, %v", taken, err)

@@ -12,9 +12,6 @@ import (
 // A prediction accepts a word such as guest that the table does not list, because it stores no
 // history. Its feedback would, so a cached prediction keeps the word with its raw inputs.
 
-const listGuestsHint = "add the id to the owner column, as in guests: [guest], and apply the " +
-	"schema with choir data schema FILE"
-
 // settleGuest removes the customer from row n if the table has listed its guest word since the
 // prediction. It returns an error if the word is neither listed nor confirmed as a customer.
 func (a *inputRestorer) settleGuest(table *store.Store, n int, row schemas.Row) error {
@@ -25,17 +22,16 @@ func (a *inputRestorer) settleGuest(table *store.Store, n int, row schemas.Row) 
 		}
 		for k := range own.Columns {
 			c := &own.Columns[k]
-			if !c.Owner || c.Key { // a key column cannot list guests
+			if !c.Owner {
 				continue
 			}
 			switch at, _ := own.Place(c.Name); {
 			case math.IsNaN(row[at]):
 			case schemas.IsGuest(c.Guests, v.Guest):
 				row[at] = math.NaN()
-			case !table.NoGuests(c.Name):
-				return fmt.Errorf("row %d: input %s: %w; %s, then send the feedback again; if the id "+
-					"is one real customer, import a row of theirs with --as-is",
-					n+1, c.Name, validate.ErrGuests, listGuestsHint)
+			case !table.IsCustomer(c.Name, v.Guest):
+				return fmt.Errorf("row %d: input %s: %w; if it is one real customer, first import a row "+
+					"of theirs with --as-is", n+1, c.Name, validate.UnlistedGuest(c, v.Guest))
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/internal/data/infer"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
 
@@ -79,9 +78,6 @@ func (v *interview) askGuests() ([]Flag, error) {
 	}
 	answer, err := v.askAbout(f, q)
 	flags := flagsFor(f.Flag, answer)
-	if slices.Equal(answer, none) && slices.ContainsFunc(f.Proposal, schemas.IsGuestWord) {
-		flags = append(flags, Flag{Name: "as-is"}) // imports refuse such a word too
-	}
 	owner := Flag{"owner", f.Column}
 	if err != nil || slices.Equal(answer, none) || v.Given("owner") || slices.Contains(v.flags, owner) {
 		return flags, err

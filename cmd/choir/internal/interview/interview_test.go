@@ -137,7 +137,7 @@ func TestGuestsAreNamedWithTheirColumn(t *testing.T) {
 		{Flag: "guests", Column: "card", Proposal: []string{"guest", "-1"}}}}
 	for answer, want := range map[string]string{
 		"\n":     "choir --owner card --guests guest '--guests=-1'",
-		"none\n": "choir --guests none --as-is",
+		"none\n": "choir --guests none",
 	} {
 		v := &interview{Config: Config{Out: io.Discard, Given: func(string) bool { return false }},
 			current: draft, prompt: prompt{in: bufio.NewReader(strings.NewReader(answer)), out: io.Discard}}

@@ -99,6 +99,8 @@ func TestDraftAsksAboutOneIDForAllGuests(t *testing.T) {
 		"no column": {files: log("0", 10), flags: DraftFlags{Guests: all("0")},
 			refusal: "requires --owner"},
 		"one visit": {files: log("Cash", 1000), refusal: "--guests none --as-is"},
+		"a further word": {files: log("Cash", 1000), refusal: missing("Cash") + "--guests Cash",
+			flags: DraftFlags{Owner: "customer_id", Guests: all("guest")}},
 		"a declared id in an event log": {files: all(events),
 			flags: DraftFlags{Owner: "user_id", Guests: all("Guest")}, want: all(`guests: \[Guest\]`)},
 		"a good customer": {files: log("500", 5), want: all("baskets: true")},
@@ -127,8 +129,12 @@ func TestRiskDraftAsksAboutOneIDForAllGuests(t *testing.T) {
 		"with history": {files: orders(true), label: "returned", flags: DraftFlags{LabelDelay: "7d"},
 			refusal: asked},
 		"without times": {files: orders(false), label: "returned", refusal: asked},
+		"declined": {files: orders(true), label: "returned", flags: DraftFlags{Guests: all("none")},
+			refusal: "otherwise pass --as-is"},
 		"confirmed": {files: orders(true), label: "returned", flags: DraftFlags{Guests: all("none")},
-			want: all("owner: true")},
+			asIs: true, want: all("owner: true")},
+		"part of the key": {files: orders(true), label: "returned", refusal: "remove its rows",
+			flags: DraftFlags{Owner: "customer_id", Key: all("customer_id", "ordered_at")}},
 	})
 }
 

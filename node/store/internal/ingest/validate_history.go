@@ -110,13 +110,13 @@ func (im *Importer) Spellings() (found schemas.Spellings) {
 	return found
 }
 
-// NoGuests reports whether the node owner has confirmed that words such as guest are customers in
-// the named column.
-func (im *Importer) NoGuests(column string) bool {
+// IsCustomer reports whether an import has confirmed a guest word as a customer in a column.
+func (im *Importer) IsCustomer(column, id string) bool {
+	word := schemas.GuestWordOf(id)
 	sn := im.table.Pin()
 	defer sn.Close()
 	return slices.ContainsFunc(sn.State().Imports,
-		func(r *engine.ImportRecord) bool { return r.Notes[column].NoGuests })
+		func(r *engine.ImportRecord) bool { return r.Notes[column].Customers&word != 0 })
 }
 
 // numberColumns maps the names of a schema's numeric columns to their offsets in a row. It omits a

@@ -127,8 +127,9 @@ func asGuestText(o *store.Owned) string {
 		"cannot find them: " + strings.Join(o.AsGuest, ", ")
 }
 
-const asGuestHint = "if the id is a real customer, delete all imports, remove it from guests with " +
-	"choir data schema FILE, and import the files again"
+const asGuestHint = "if the id is a real customer, delete all imports, remove it from guests " +
+	"with choir data schema FILE, and import the files again; if guests' rows were stored before " +
+	"the id was listed, delete their imports and import them again"
 
 func (f ownerFlags) ambiguousText(o *store.Owned) string {
 	return fmt.Sprintf("these tables have rows of the id %s, which may be the same %s or another "+
