@@ -204,6 +204,7 @@ func TestAnUnlistedWordForGuestsStopsAFile(t *testing.T) {
 	f.restart()
 	f.passes(file("c anonymous anonymous"), false)
 	f.refuses(file("anonymous Cash"), refusal("Cash"))
+	f.refuses(file("Gast unknown Gast"), `the id "Gast" or "unknown" may stand`)
 
 	f, file = idTable(t, true, owner)
 	f.passes(file("a 0 0"), false)

@@ -93,7 +93,8 @@ func confirmWords(owner *schemas.Column, ids []string) (questions []Question) {
 		if !schemas.IsGuestWord(id) || schemas.IsGuest(owner.Guests, id) {
 			continue
 		}
-		remedy := "add " + dialects.FlagText("guests", id)
+		remedy := fmt.Sprintf("name it as in %s %s", dialects.FlagText("owner", owner.Name),
+			dialects.FlagText("guests", id))
 		if owner.Key {
 			remedy = "remove its rows"
 		}

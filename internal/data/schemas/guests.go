@@ -11,11 +11,14 @@ import (
 // GuestWords is a set of well-known words for guests. Tables store it, so each word keeps its bit.
 type GuestWords uint32
 
+// withSuffix is the distance between the bits of cash and cash customer.
+const withSuffix = 16
+
 var (
-	// guestWords has one group for each bit of a GuestWords. Add new words at the end.
+	// guestWords has one group for each word, and then one for the suffix. Add new words last.
 	guestWords = regexp.MustCompile(`(?i)^[^\pL\pN]*(?:(guest)|(anonymous)|(anon)|(unknown)|` +
 		`(walk[ _-]?in)|(cash)|(not set)|(gast)|(laufkunde)|(散客)|(游客)|(匿名)|(非会员))` +
-		`(?:[ _-]?(?:customer|user|checkout))?[^\pL\pN]*$`)
+		`(?:[ _-]?(customer|user|checkout))?[^\pL\pN]*$`)
 	guestNumbers = regexp.MustCompile(`^(-1|0+)(\.0)?$`)
 )
 
@@ -29,7 +32,11 @@ func GuestWordOf(id string) GuestWords {
 	if groups == nil {
 		return 0
 	}
-	return 1 << slices.IndexFunc(groups[1:], func(word string) bool { return word != "" })
+	bit := slices.IndexFunc(groups[1:], func(word string) bool { return word != "" })
+	if groups[len(groups)-1] != "" {
+		bit += withSuffix
+	}
+	return 1 << bit
 }
 
 // IsGuestWord reports whether an id is a well-known word for a guest.

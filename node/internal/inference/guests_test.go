@@ -82,7 +82,7 @@ func TestAnUnlistedGuestWordStopsAPost(t *testing.T) {
 	withTables(t, s, t.TempDir(), schema)
 	const event = `{"session":"s","item":"a","user":"Anonymous"}`
 	wantRows(t, s, "events/rows", "", event, 400, `as in guests: [\"Anonymous\"]`)
-	wantRows(t, s, "events/rows", "", event, 400, `"hint":"apply a changed schema`)
+	wantRows(t, s, "events/rows", "", event, 400, `"hint":"only if each such id`)
 	wantRows(t, s, "events/rows?as_is", "", event, 200, `"added":1,`)
 	wantRows(t, s, "events/rows", "", event, 200, `"added":1,`)
 	const another = `{"session":"s","item":"a","user":"guest"}`

@@ -30,8 +30,9 @@ func (a *inputRestorer) settleGuest(table *store.Store, n int, row schemas.Row) 
 			case schemas.IsGuest(c.Guests, v.Guest):
 				row[at] = math.NaN()
 			case !table.IsCustomer(c.Name, v.Guest):
-				return fmt.Errorf("row %d: input %s: %w; if it is one real customer, first import a row "+
-					"of theirs with --as-is", n+1, c.Name, validate.UnlistedGuest(c, v.Guest))
+				return fmt.Errorf("row %d: input %s: %w; if it is one real customer, import a row of "+
+					"theirs with --as-is; then send the feedback again", n+1, c.Name,
+					validate.UnlistedGuests(c, v.Guest))
 			}
 		}
 	}

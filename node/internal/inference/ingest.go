@@ -199,8 +199,7 @@ var ingestErrors = []struct {
 	{validate.ErrIncompleteEvent, 0, "an event needs a session or a customer, and an item or a " +
 		"search term; leave out other events, such as views of the home page"},
 	{validate.ErrZone, 0, "name the time zone with ?zone=, or send times with an offset such as +01:00"},
-	{validate.ErrGuests, 0, "apply a changed schema with choir data schema FILE; only if the id is " +
-		"one real customer, add ?as_is"},
+	{validate.ErrGuests, 0, "only if each such id is one real customer, add ?as_is"},
 	{validate.ErrRejected, 0, "correct the batch; if it is already correct, add ?as_is"},
 	{validate.ErrTotals, 0, "remove the totals row and send the batch again; if the row is ordinary " +
 		"data, add ?as_is"},
