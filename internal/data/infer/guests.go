@@ -86,8 +86,8 @@ func (c *collection) settleGuests(all *drafter, out *Draft) {
 	out.Questions = append(out.Questions, q)
 }
 
-// confirmWords asks about the guest words among the ids that the owner column does not list, because
-// an import would refuse them.
+// confirmWords asks about the guest words among the ids that the owner column does not list,
+// because an import would refuse them.
 func confirmWords(owner *schemas.Column, ids []string) (questions []Question) {
 	for _, id := range ids {
 		if !schemas.IsGuestWord(id) || schemas.IsGuest(owner.Guests, id) {
