@@ -181,7 +181,7 @@ func (c *supportCounter) addRecorded(d *drafter) {
 
 func (c *supportCounter) hasNoRareValue(column countedColumn) bool {
 	for word := range column.items() {
-		if !c.isEnough(column.support[schemas.WithoutFraction(word)]) {
+		if !c.isEnough(column.support[countedAs(word)]) {
 			return false
 		}
 	}
@@ -232,7 +232,7 @@ func (c *supportCounter) add(row int) {
 		c.signIns.add(from)
 	}
 	for _, column := range c.columns {
-		value := schemas.WithoutFraction(column.cell)
+		value := countedAs(column.cell)
 		s := column.support[value]
 		if c.isEnough(s) {
 			continue
@@ -258,7 +258,23 @@ func (c *supportCounter) origin(row int) origin {
 
 // count returns a value's support, which is exact only below MinDraftOwners.
 func (c *supportCounter) count(p *profile, value string) int {
-	return c.signIns.count(c.values[p.name][schemas.WithoutFraction(value)])
+	n := c.signIns.count(c.values[p.name][countedAs(value)])
+	// Unless it is an id, an unlisted 1.000 is read as 1.
+	padded := value + ".000"
+	more := c.signIns.count(c.values[p.name][padded])
+	if more > n && p.column.Kind != schemas.ID && !slices.Contains(p.column.Categories, padded) {
+		return more
+	}
+	return n
+}
+
+// countedAs returns the spelling under which a value is counted: 77 for 77.0. A schema may list
+// both 1 and 1.000, so neither supports the other.
+func countedAs(value string) string {
+	if schemas.AmbiguousID(value) {
+		return value
+	}
+	return schemas.WithoutFraction(value)
 }
 
 // unit names what the counter counts.

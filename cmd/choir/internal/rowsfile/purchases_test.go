@@ -160,7 +160,19 @@ func TestDraftKeepsTheItem1000ApartFrom1(t *testing.T) {
 		}
 		return fmt.Sprint(line % 31)
 	})
+	rare := sales("customer_id", "sku", func(line int) string {
+		if line >= 30 && line < 33 { // one order
+			return "1.000"
+		}
+		return fmt.Sprint(line % 31)
+	})
+	padded := rows("region_code,total,returned", 300, func(i int) string {
+		return fmt.Sprintf("%d.000,%d.5,%v", 1+i%3*10, i%47, i%7 < 2)
+	})
 	checkDrafts(t, map[string]draftCase{
 		"both": {files: log[:1], want: all(`categories: .*"1\.000"`, `categories: .*"1"`)},
+		"a rare item": {files: rare[:1], want: all(`categories: .*"1"`),
+			not: all(`categories: .*"1\.000"`)},
+		"padded codes": {files: all(padded), label: "returned", want: all(`categories: .*"11"`)},
 	})
 }
