@@ -119,13 +119,16 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 // retries, and the replica installs the snapshot once there is space.
 func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
 	tier.Disks.Require(t)
+	// Two replicas commit hundreds of entries in real time, and one stall of either for half a
+	// heartbeat would end the leader's term.
+	const heartbeat = 10 * fixture.SteadyHeartbeat
 	s := newSite(t, "ada", "bob", "cyd")
 	log := &fixture.LogBuffer{}
 	var all []*seat
 	for _, v := range s.voters {
 		x := s.seat(t, v.Name).onSmallDisk(t, 8192)
 		x.log = slog.New(slog.NewTextHandler(log, nil))
-		s.open(t, x, fixture.SteadyHeartbeat)
+		s.open(t, x, heartbeat)
 		all = append(all, x)
 	}
 	first, others := leader(t, all)
@@ -141,7 +144,7 @@ func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
 		fixture.FileSize(t, filepath.Join(away.disk, "filler"))-128<<10); err != nil {
 		t.Fatal(err)
 	}
-	s.open(t, away, fixture.SteadyHeartbeat)
+	s.open(t, away, heartbeat)
 	fixture.Eventually(t, "it says why it takes no snapshot",
 		func() bool { return log.Has("cannot write a snapshot") })
 	if whole, _ := away.snapshots(t); len(whole) > 0 || away.State().Index >= index {
@@ -153,6 +156,6 @@ func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
 	if whole, begun := away.snapshots(t); len(whole) == 0 || len(begun) > 0 {
 		t.Errorf("snapshots %v, begun %v", whole, begun)
 	}
-	s.open(t, away, fixture.SteadyHeartbeat)
+	s.open(t, away, heartbeat)
 	agreeAt(t, index, first, away)
 }
