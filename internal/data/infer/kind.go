@@ -2,6 +2,7 @@ package infer
 
 import (
 	"cmp"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -274,7 +275,7 @@ func (p *profile) idCounts() map[string]int { return p.countsAs(schemas.FoldedID
 
 func (p *profile) countsAs(fold func(string) string) map[string]int {
 	if !p.fits(schemas.Numeric) {
-		return p.words
+		return mergeSpellings(p.words)
 	}
 	counts := map[string]int{}
 	for word, n := range p.words {
@@ -283,6 +284,30 @@ func (p *profile) countsAs(fold func(string) string) map[string]int {
 		}
 	}
 	return counts
+}
+
+// mergeSpellings counts the spellings of one number, such as 1 and 1.0, as the plain one. They
+// share their support, so listing each could disclose a rare one. A lone spelling is kept.
+func mergeSpellings(words map[string]int) map[string]int {
+	decimals := map[string][]string{}
+	for word := range words {
+		if plain := countedAs(word); plain != word {
+			decimals[plain] = append(decimals[plain], word)
+		}
+	}
+	maps.DeleteFunc(decimals,
+		func(plain string, spellings []string) bool { return len(spellings) == 1 && words[plain] == 0 })
+	if len(decimals) == 0 {
+		return words
+	}
+	merged := maps.Clone(words)
+	for plain, spellings := range decimals {
+		for _, word := range spellings {
+			merged[plain] += words[word]
+			delete(merged, word)
+		}
+	}
+	return merged
 }
 
 // asCategory makes the column a category column. Its categories are the values that are frequent

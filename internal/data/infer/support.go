@@ -260,7 +260,7 @@ func (c *supportCounter) origin(row int) origin {
 func (c *supportCounter) count(p *profile, value string) int {
 	n := c.signIns.count(c.values[p.name][countedAs(value)])
 	// Unless it is an id, an unlisted 1.000 is read as 1.
-	padded := value + ".000"
+	padded := countedAs(value) + ".000"
 	more := c.signIns.count(c.values[p.name][padded])
 	if more > n && p.column.Kind != schemas.ID && !slices.Contains(p.column.Categories, padded) {
 		return more

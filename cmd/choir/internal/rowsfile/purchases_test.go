@@ -176,3 +176,21 @@ func TestDraftKeepsTheItem1000ApartFrom1(t *testing.T) {
 		"padded codes": {files: all(padded), label: "returned", want: all(`categories: .*"11"`)},
 	})
 }
+
+func TestDraftListsOneSpellingOfANumber(t *testing.T) {
+	log := sales("customer_id", "sku", func(line int) string {
+		switch {
+		case line >= 30 && line < 33: // one order
+			return "1.0"
+		case line%31 == 7:
+			return "A7"
+		case line%31 == 8:
+			return "8.0"
+		}
+		return fmt.Sprint(line % 31)
+	})
+	checkDrafts(t, map[string]draftCase{
+		"among words": {files: log[:1], want: all(`categories: .*"1"`, `categories: .*"8\.0"`),
+			not: all(`categories: .*"1\.0"`)},
+	})
+}
