@@ -272,3 +272,10 @@ const (
 	// RestoredTokens makes a restore from backup revoke the tokens that could still admit a machine.
 	RestoredTokens Feature = V7
 )
+
+// Features of version 8.
+const (
+	// LeaderDecisions makes the leader decide when a job stops early and what it releases. The log
+	// records these decisions, and no coordinator computes them again.
+	LeaderDecisions Feature = V8
+)

@@ -21,7 +21,8 @@ const (
 	V4 = 4 // commit 4fc93bbf
 	V5 = 5 // commit 08cc06ab6
 	V6 = 6 // commit 9785b198b
-	V7 = 7 // not released
+	V7 = 7 // commit 310156eba
+	V8 = 8 // not released
 
 	// Oldest is the version in which every Raft log starts.
 	Oldest = V1
@@ -29,7 +30,7 @@ const (
 	// and the readers of stored files know the versions below it.
 	Floor = V6
 	// Current is the newest version that this build supports.
-	Current = V7
+	Current = V8
 )
 
 // Of interprets the version field of a message or a record, in which 0 means Oldest.
