@@ -1,14 +1,11 @@
 package state_test
 
 import (
-	"encoding/base64"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -17,7 +14,7 @@ import (
 // upgrade. Existing files are never rewritten; CHOIR_TEST_REWRITE=1 only creates snapshots for new
 // logs.
 func TestAnOldSnapshotOpens(t *testing.T) {
-	for log := range recorded {
+	for _, log := range listLogs(t, "testdata/*.log") {
 		file := strings.TrimSuffix(log, ".log") + ".snapshot"
 		if _, err := os.Stat(file); tier.Rewrite() && err != nil {
 			if err := os.WriteFile(file, []byte(snap(t, replayed(t, log))), 0o644); err != nil {
@@ -41,26 +38,4 @@ func TestAnOldSnapshotOpens(t *testing.T) {
 			t.Errorf("%s is not what its log ends in:\n%s", file, got)
 		}
 	}
-}
-
-// replayed returns the state at the end of a recorded log.
-func replayed(t *testing.T, log string) *state.State {
-	t.Helper()
-	b, err := os.ReadFile(log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := state.New()
-	for line := range strings.Lines(string(b)) {
-		var e entry
-		var answer, data string
-		if _, err := fmt.Sscanf(line, "%d %d %s %s", &e.index, &e.term, &answer, &data); err != nil {
-			continue // skip summary lines
-		}
-		if e.data, err = base64.StdEncoding.DecodeString(data); err != nil {
-			t.Fatal(err)
-		}
-		s, _ = e.apply(s) // rejected entries advance the index too
-	}
-	return s
 }
