@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Upgrades a federation of version 6 or later, one process at a time, while it trains:
+# Upgrades a federation of version 7 or later, one process at a time, while it trains:
 # mixed.sh OLD-BINARY NEW-BINARY [TIMES]
 set -euo pipefail
 [ $# -ge 2 ] || { echo "usage: mixed.sh OLD-BINARY NEW-BINARY [TIMES]" >&2; exit 2; }

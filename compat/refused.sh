@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that the peers of a release before version 6 are refused with a message that says what to
+# Checks that the peers of a release before version 7 are refused with a message that says what to
 # upgrade, and that they work again once they are upgraded: refused.sh OLD-BINARY NEW-BINARY
 set -u
 [ $# = 2 ] || { echo "usage: refused.sh OLD-BINARY NEW-BINARY" >&2; exit 2; }
@@ -60,7 +60,7 @@ stop_last
 
 # Two coordinators are new, and the third is missing. Node n1 is old.
 coordinator 2
-check "a majority adopts the floor" soon pick "j['protocol'] >= 6" operator cluster status
+check "a majority adopts the floor" soon pick "j['protocol'] >= 7" operator cluster status
 node 2
 node 3
 choir=$old node 1
@@ -86,6 +86,6 @@ check "the old node is told" soon says 'upgrade choir on the node' cat n1.log
 stop_last
 node 1
 check "once upgraded, it is present" soon pick "[n for n in j['nodes'] if n['name'] == 'n1'
-  and n['state'] == 'present' and n['protocol'] >= 6]" operator cluster nodes
+  and n['state'] == 'present' and n['protocol'] >= 7]" operator cluster nodes
 check "and trains" trains 4 3
 report

@@ -2,7 +2,7 @@
 
 # The released commits, oldest first. Every later version opens what they stored and offers what
 # they offered.
-earlier=(9dce6c9 eccf927 60732f94 4fc93bbf 08cc06ab6 9785b198b)
+earlier=(9dce6c9 eccf927 60732f94 4fc93bbf 08cc06ab6 9785b198b 310156eba)
 
 choir=$work/choir
 
