@@ -236,7 +236,7 @@ const (
 	// JobKeys stores with each job the keys that its file set, so that an update can tell a removed
 	// key from one that was never set.
 	JobKeys Feature = V7
-	// SurplusFromFloor stops keep_releases from keeping releases for nodes below the floor.
+	// SurplusFromFloor stops keep_releases from keeping releases for nodes before version 6.
 	SurplusFromFloor Feature = V7
 	// OwnBacktests lets a job's first run start with a backtest on each node's newest rows.
 	OwnBacktests Feature = V7
@@ -278,4 +278,6 @@ const (
 	// LeaderDecisions makes the leader decide when a job stops early and what it releases. The log
 	// records these decisions, and no coordinator computes them again.
 	LeaderDecisions Feature = V8
+	// SurplusFromSeven stops keep_releases from keeping releases for nodes of version 6.
+	SurplusFromSeven Feature = V8
 )

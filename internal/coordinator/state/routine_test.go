@@ -191,6 +191,10 @@ func TestSurplusSparesNothingForNodesBelowTheFloor(t *testing.T) {
 	d.adopt(7)
 	d.wantSurplus(4, 3, 2, 1)
 	offerRelease2Below(7)
+	d.wantSurplus(4, 3) // the rule with which logs of version 7 replay
+	d.adopt(8)
+	d.wantSurplus(4, 3, 2, 1)
+	offerRelease2Below(8)
 	d.wantSurplus(4, 3)
 }
 

@@ -68,12 +68,19 @@ func (s *State) neededReleases(model string) map[uint64]bool {
 	return needed
 }
 
-// floorOfV7 is protocol.Floor of version 7. Its logs must replay alike after the floor has moved.
-const floorOfV7 = 6
+// The values of protocol.Floor in versions 7 and 8. Their logs must replay alike after the floor has
+// moved.
+const (
+	floorOfV7 = 6
+	floorOfV8 = 7
+)
 
 // oldestServed returns the oldest protocol version of the nodes for which releases are kept.
 func (s *State) oldestServed() uint32 {
-	if protocol.SurplusFromFloor.In(s.Speaks()) {
+	switch {
+	case protocol.SurplusFromSeven.In(s.Speaks()):
+		return floorOfV8
+	case protocol.SurplusFromFloor.In(s.Speaks()):
 		return floorOfV7
 	}
 	return protocol.Oldest
