@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/protocol"
 )
 
 // checkApplicant returns an error unless this coordinator reaches the named applicant at the
@@ -20,12 +19,7 @@ func (c *Coordinator) checkApplicant(ctx context.Context, s *state.State, name s
 	if err == nil {
 		return nil
 	}
-	fix := "correct address in its configuration and start it again with the same token"
-	if !protocol.JoinAddresses.In(s.Speaks()) {
-		fix = "revoke its token and start it with a new token, the correct address and the " +
-			"version of choir that " + c.cfg.Name + " runs"
-	}
 	return fmt.Errorf("%s cannot reach %s at %s (%v); keep %[2]s running and open that port to "+
-		"the coordinators, or %[5]s; then approve it again",
-		c.cfg.Name, name, join.Address, err, fix)
+		"the coordinators, or correct address in its configuration and start it again with the "+
+		"same token; then approve it again", c.cfg.Name, name, join.Address, err)
 }

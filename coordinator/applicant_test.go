@@ -165,8 +165,7 @@ func TestLeaderChecksForwardedApproval(t *testing.T) {
 	})
 }
 
-// approveUnchecked proposes an approval at a coordinator without checking the applicant there, as
-// version 6 does.
+// approveUnchecked proposes an approval at a coordinator without checking the applicant there.
 func (f *testFederation) approveUnchecked(at, name string) error {
 	f.t.Helper()
 	req := f.signApproval(name)

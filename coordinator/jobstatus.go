@@ -252,11 +252,10 @@ func (c *Coordinator) statuses(
 		}
 		why := reasonpb.Of(status)
 		if rounds.HasWork(j) || len(jobs) == 1 {
-			all := c.rounds.Survey(ctx, s, j, rounds.SeenWindow(spec))
+			all := c.presence.Survey(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
-			notes := slices.Concat(rounds.WithoutSet(s, j, all, status.LeftOut), rounds.WhyUnplanned(s, j),
-				rounds.WithoutLoss(s, j, all))
+			notes := slices.Concat(rounds.WithoutSet(s, j, all, status.LeftOut), rounds.WhyUnplanned(s, j))
 			status.Notes = append(status.Notes, advice.Offer(&status.Offers, notes...)...)
 			why = reasonpb.Of(status)
 			if rounds.WaitsForNodes(j) {

@@ -51,7 +51,7 @@ func (c *Coordinator) update(
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
 		Backtest: c.backtestOf(req), TableSettings: c.tableSettingsOf(req)}
-	if cmd.Keys, err = c.keysOf(req); err != nil {
+	if cmd.Keys, err = keysOf(req); err != nil {
 		return nil, err
 	}
 	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
@@ -128,15 +128,12 @@ const (
 	maxJobKeyBytes = 64
 )
 
-// keysOf returns the keys of the job's file, or nil until all coordinators can store them.
-func (c *Coordinator) keysOf(req *choirv1.SubmitJobRequest) ([]string, error) {
+// keysOf returns the validated keys of the job's file.
+func keysOf(req *choirv1.SubmitJobRequest) ([]string, error) {
 	tooLong := func(key string) bool { return len(key) > maxJobKeyBytes }
 	if len(req.Keys) > maxJobKeys || slices.ContainsFunc(req.Keys, tooLong) {
 		return nil, status.Errorf(codes.InvalidArgument, "job %s: expected at most %d keys of at most "+
 			"%d bytes", req.Spec.Name, maxJobKeys, maxJobKeyBytes)
-	}
-	if !protocol.JobKeys.In(c.replica.State().Speaks()) {
-		return nil, nil
 	}
 	return req.Keys, nil
 }

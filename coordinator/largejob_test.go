@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -44,6 +45,31 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 				if err == nil || !strings.Contains(err.Error(), "expected the schema itself") {
 					t.Errorf("an outline was submitted: %v", err)
 				}
+			}
+		}
+	})
+}
+
+// A job file states the floor, which moves with the releases of choir.
+func TestRepeatingAJobFromBelowTheFloorIsNoUpdate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		for name, padding := range map[string]int{"small": 2, "large": 64 << 10} {
+			spec := testJob(t, 1)
+			schema, err := schemas.ParseSchema(spec.Schema)
+			if err != nil {
+				t.Fatal(err)
+			}
+			schema.Ignore = []string{strings.Repeat("x", padding)}
+			spec.Name, spec.Model, spec.Schema = name, name, schema.Encode()
+			spec.EveryMs, spec.EveryRounds = 24*3600e3, 1
+			spec.Protocol = protocol.Floor - 1
+			f.submit(spec)
+			spec.Protocol = protocol.Floor
+			reply, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Update: spec})
+			if err != nil || !reply.Update.Repeated {
+				t.Errorf("%s: got %v, %v", name, reply, err)
 			}
 		}
 	})

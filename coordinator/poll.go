@@ -69,7 +69,7 @@ func (c nodesService) Poll(
 		if req.Onward && isCounted(s, req.Working.GetKey(), node) {
 			req.Onward, req.Working = false, nil
 		}
-		reply, err := c.pollReply(call, visibleTo(s, node), node, req, ctx.Err() != nil)
+		reply, err := c.pollReply(visibleTo(s, node), node, req, ctx.Err() != nil)
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
@@ -111,7 +111,7 @@ func (c nodesService) Poll(
 // nil, and the poll keeps waiting. Once the poll's wait time has run out (`due` is true), it always
 // returns a reply.
 func (c nodesService) pollReply(
-	ctx context.Context, s *state.State, node string, req *choirv1.PollRequest, due bool,
+	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
 	reply := &choirv1.PollReply{Releases: newerReleases(s, node, req.Versions, req.Protocol),
 		Over: req.Working != nil && isClosedTo(s, attempt.Of(req.Working.Key), node)}
@@ -122,7 +122,7 @@ func (c nodesService) pollReply(
 	roster := len(reply.Roster) > 0
 	reply.Orders = orderSummary(s.Orders, node, s.Speaks())
 	orders := reply.Orders.GetLast() > req.LastOrder
-	if reply.Task, err = c.taskFor(ctx, s, node, req); err != nil {
+	if reply.Task, err = c.taskFor(s, node, req); err != nil {
 		return nil, err
 	}
 	if reply.Task == nil && len(reply.Releases) == 0 && !reply.Over && !roster && !orders && !due {
@@ -132,7 +132,7 @@ func (c nodesService) pollReply(
 	reply.Ended, reply.Officers = attemptOutcomes(s, node, req.Uncertain), s.OfficerKeys()
 	reply.Canaries, reply.Forget = canary.Running(s), releasableJobs(s, req.Keeps)
 	reply.Idle = idleJobs(s, req.Keeps)
-	if req.HasTrainer && protocol.TrainerCode.In(s.Speaks()) {
+	if req.HasTrainer {
 		reply.NeededCode = &choirv1.NeededCode{Digests: s.NeededCode()}
 	}
 	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
@@ -262,12 +262,12 @@ func newerReleases(
 // taskFor returns the task to send in a poll response. It returns nil if there is no task, or if
 // the node is outside its training hours, shutting down or already working.
 func (c nodesService) taskFor(
-	ctx context.Context, s *state.State, node string, req *choirv1.PollRequest,
+	s *state.State, node string, req *choirv1.PollRequest,
 ) (*choirv1.Task, error) {
 	if req.Resting || req.Leaving || req.Working != nil {
 		return nil, nil
 	}
-	return c.task(ctx, s, node, req.Protocol, append(req.Finished, req.Done))
+	return c.task(s, node, req.Protocol, append(req.Finished, req.Done))
 }
 
 // task returns the node's next task, or nil if there is none. An open round is a task for the node
@@ -280,7 +280,7 @@ func (c nodesService) taskFor(
 // If several jobs have a task, the job that the node worked on least recently comes first. If the
 // node's protocol version is too old for a job, a decline is recorded on the node's behalf.
 func (c nodesService) task(
-	ctx context.Context, s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
+	s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
 ) (*choirv1.Task, error) {
 	for _, name := range leastRecentlyServed(s.Jobs, finished) {
 		j := s.Jobs[name]
@@ -293,7 +293,7 @@ func (c nodesService) task(
 			continue
 		}
 		t := rounds.TaskOf(s, j, r)
-		if err := c.rounds.CheckProtocol(ctx, s, j, speaks); err != nil {
+		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
 			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -111,11 +110,8 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 		// The Raft log states a number of uses only for a reusable token.
 		uses = 0
 	}
-	var local []string
-	if protocol.LocalNodes.In(s.Speaks()) {
-		local = slices.DeleteFunc(slices.Clone(req.LocalNodes),
-			func(name string) bool { return slices.Contains(s.Local, name) })
-	}
+	local := slices.DeleteFunc(slices.Clone(req.LocalNodes),
+		func(name string) bool { return slices.Contains(s.Local, name) })
 	err = c.proposer.Commit(ctx,
 		&choirv1.Command{Body: &choirv1.Command_CreateToken{CreateToken: &choirv1.CreateToken{
 			Id: token.ID, SecretHash: hash[:], ExpiresMs: token.Expires.UnixMilli(),
@@ -261,9 +257,7 @@ func (c operatorsService) ApproveCoordinator(
 	}
 	approval := &choirv1.ApproveCoordinator{
 		Name: req.Name, Chain: req.Chain, Issuer: req.Issuer, TimeMs: c.deps.Now().UnixMilli(),
-	}
-	if protocol.JoinAddresses.In(s.Speaks()) {
-		approval.Address = join.Address // the applicant may have corrected it since the check
+		Address: join.Address, // the applicant may have corrected it since the check
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{ApproveCoordinator: approval}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {

@@ -63,7 +63,7 @@ func (c *Coordinator) submit(
 	if cmd.Routine, err = c.routineOf(req); err != nil {
 		return nil, err
 	}
-	if cmd.Keys, err = c.keysOf(req); err != nil {
+	if cmd.Keys, err = keysOf(req); err != nil {
 		return nil, err
 	}
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {

@@ -100,7 +100,7 @@ func TestWhoSendsCodes(t *testing.T) {
 		"an officer requires masks": {func(*Config) {}, allowed, ""},
 		"an officer caps epsilon": {func(*Config) {}, &choirv1.MaskRules{},
 			"coordinators allow none"},
-		"an older protocol": {func(*Config) {}, nil, "coordinators allow none"},
+		"a reply without rules": {func(*Config) {}, nil, "coordinators allow none"},
 		"report: false": {func(c *Config) { c.Report = new(false) }, allowed,
 			"report: false"},
 		"a privacy policy": {func(c *Config) { c.Policy.Epsilon = 3 }, allowed,

@@ -25,7 +25,7 @@ type reportPermission struct {
 	// permission applies only to those versions.
 	releases  map[string]uint64
 	protected []string
-	masks     *choirv1.MaskRules // nil before protocol 7
+	masks     *choirv1.MaskRules // nil for a device
 	at        time.Time
 }
 

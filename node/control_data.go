@@ -97,15 +97,12 @@ func (d *dataRoutes) serve(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/data/schema-to-share", jsonHandler(d.handleGetSchemaToShare))
 	mux.HandleFunc("GET /v1/data/declared-schema", jsonHandler(d.handleGetDeclaredSchema))
 	mux.HandleFunc("POST /v1/data/schema", jsonHandler(d.handleSetSchema))
-	mux.HandleFunc("POST /v1/data/schema-with-log", jsonHandler(d.handleSetSchema))
 	mux.HandleFunc("POST /v1/data/dialect", jsonHandler(d.handleSetDialect))
 	mux.HandleFunc("GET /v1/data/list", jsonHandler(d.handleListImports))
 	mux.HandleFunc("POST /v1/data/delete", jsonHandler(d.handleDeleteImport))
 	mux.HandleFunc("POST /v1/data/import", jsonHandler(d.handleImport))
 	mux.HandleFunc("POST /v1/data/refusal", jsonHandler(d.handleRefusal))
 	mux.HandleFunc("POST /v1/data/dry-run", jsonHandler(d.handleDryRun))
-	mux.HandleFunc("POST /v1/data/import-declared", jsonHandler(d.handleImport))
-	mux.HandleFunc("POST /v1/data/dry-run-declared", jsonHandler(d.handleDryRun))
 	mux.HandleFunc("POST /v1/data/backup", d.handleBackup)
 	mux.HandleFunc("POST /v1/data/backup-sound", d.handleBackup)
 	mux.HandleFunc("POST /v1/data/repair", jsonHandler(d.handleRepair))
@@ -115,6 +112,10 @@ func (d *dataRoutes) serve(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/data/drop", jsonHandler(d.handleDropTable))
 	mux.HandleFunc("GET /v1/data/tables",
 		jsonHandler(func(*http.Request) (any, error) { return d.tables.List(), nil }))
+	// The commands of version 7 use these names for some requests.
+	mux.HandleFunc("POST /v1/data/schema-with-log", jsonHandler(d.handleSetSchema))
+	mux.HandleFunc("POST /v1/data/import-declared", jsonHandler(d.handleImport))
+	mux.HandleFunc("POST /v1/data/dry-run-declared", jsonHandler(d.handleDryRun))
 	d.serveCatalogue(mux)
 	d.serveBudget(mux)
 }

@@ -62,13 +62,7 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 
 // SetSchema sets the schema of a table. See Tables.SetSchema.
 func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) error {
-	command := "schema"
-	// A running node of version 6 rejects such a schema without naming the upgrade. It lacks this
-	// route, so the caller gets errOlderNode instead.
-	if schemas.LogsWithoutKey(schema) {
-		command = "schema-with-log"
-	}
-	return c.call(ctx, http.MethodPost, c.path(command), bytes.NewReader(schema.Encode()),
+	return c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
 }
 
@@ -169,11 +163,6 @@ func orderOf(src store.Source) order {
 func (c *Controller) transfer(
 	ctx context.Context, command string, o order, file io.Reader,
 ) (out store.Imported, err error) {
-	// A running node of version 6 would silently ignore these options. They therefore have their
-	// own URLs, which such a node rejects.
-	if o.System != "" || o.Exports != "" || o.Replace {
-		command += "-declared"
-	}
 	body, err := encodeOrder(o, file)
 	if err != nil {
 		return out, err

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 	"choir.example/node/internal/fedtest"
@@ -126,28 +125,23 @@ func mockNode(t *testing.T, h http.Handler) *Controller {
 	return fedtest.Must(Control(t.Context(), dir))
 }
 
-func TestANodeOfVersion6RefusesDeclarations(t *testing.T) {
+func TestANodeThatLacksARouteIsCalledOlder(t *testing.T) {
+	t.Parallel()
+	c := mockNode(t, http.NewServeMux())
+	_, err := c.Import(t.Context(), endlessRows(func() {}), Source{})
+	nodetest.WantError(t, err, "older version of choir; restart it")
+}
+
+func TestTheRoutesOfVersion7AreServed(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
-	for _, route := range []string{"import", "dry-run", "schema"} {
-		mux.HandleFunc("POST /v1/data/"+route, func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = io.WriteString(w, "{}")
-		})
+	new(dataRoutes).serve(mux)
+	for _, route := range []string{"schema-with-log", "import-declared", "dry-run-declared"} {
+		request := fedtest.Must(http.NewRequest(http.MethodPost, "/v1/data/"+route, nil))
+		if _, pattern := mux.Handler(request); pattern == "" {
+			t.Errorf("%s is not served", route)
+		}
 	}
-	c := mockNode(t, mux)
-	fedtest.Must(c.Import(t.Context(), strings.NewReader("a\n"), Source{}))
-	for _, src := range []Source{{System: "till"}, {Exports: store.ExportsRows}, {Replace: true}} {
-		_, err := c.Import(t.Context(), endlessRows(func() {}), src)
-		nodetest.WantError(t, err, "older version of choir; restart it")
-		_, err = c.DryRun(t.Context(), nil, endlessRows(func() {}), nil, src)
-		nodetest.WantError(t, err, "older version of choir; restart it")
-	}
-	keyless := &schemas.Schema{Label: "y", Columns: []schemas.Column{{Name: "y"}}}
-	if err := c.SetSchema(t.Context(), keyless); err != nil {
-		t.Fatal(err)
-	}
-	keyless.LogPredictions = true
-	nodetest.WantError(t, c.SetSchema(t.Context(), keyless), "older version of choir; restart it")
 }
 
 func TestAnImportWhoseNodeDiesSaysWhatToDo(t *testing.T) {

@@ -148,7 +148,7 @@ type Description struct {
 	StudentRate float64 `yaml:"student_rate"`
 
 	// minimum protocol version that a node must support; older nodes get neither the job's tasks nor
-	// its releases. The job states at least 6, or more if its settings need it
+	// its releases. The job states at least 7, or more if its settings need it
 	Protocol uint32 `yaml:"protocol"`
 	// if goal is not set: percentage of the active nodes that must be online for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`

@@ -7,7 +7,7 @@
 // stored files test a feature at or below the floor. Other packages test only newer features, and
 // refuse or wait instead of falling back:
 //
-//	if !protocol.JobKeys.In(s.Speaks()) { … }
+//	if !protocol.LeaderDecisions.In(s.Speaks()) { … }
 //
 // A change that an older build would misinterpret needs a new feature in features.go, in a protocol
 // version that has not been released yet. A release of choir adds at most one protocol version.
@@ -28,7 +28,7 @@ const (
 	Oldest = V1
 	// Floor is the oldest version that peers may speak. Only the state machine, the audit verifier
 	// and the readers of stored files know the versions below it.
-	Floor = V6
+	Floor = V7
 	// Current is the newest version that this build supports.
 	Current = V8
 )

@@ -34,6 +34,7 @@ func TestProductCodeNamesFeaturesNotVersions(t *testing.T) {
 // floor: the state machine, the audit verifier and the readers of stored files.
 var knowOldVersions = []string{
 	"internal/coordinator/state/",
+	"internal/job/jobspec/needs.go",                 // a replay rule of the state machine
 	"internal/job/updatecodec/evaluation_compat.go", // a replay rule of the state machine
 	"internal/testutil/audittest/",                  // writes old audit logs for the verifier's tests
 	"privacy/audit/",

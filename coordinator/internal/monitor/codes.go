@@ -10,7 +10,6 @@ import (
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/alertcode"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -19,12 +18,8 @@ import (
 // epsilon, every node has a privacy budget.
 func allowsCodes(s *state.State) bool { return s.Policy.Epsilon == "" }
 
-// MaskRules returns what a poll reply tells a node about its masked tables. It returns nil until
-// every coordinator omits the fixed sets that the codes would expose.
+// MaskRules returns what a poll reply tells a node about its masked tables.
 func MaskRules(s *state.State) *choirv1.MaskRules {
-	if !protocol.AlertCodes.In(s.Speaks()) {
-		return nil
-	}
 	var tables []string
 	for _, j := range s.Jobs {
 		if j.Table != "" && !j.Ended() && j.Declared().Masks.On {

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/alertcode"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -107,11 +106,6 @@ func TestMaskRules(t *testing.T) {
 	}
 	w.State.Tables = map[string]state.TableReports{
 		"orders": {Copies: map[string][][]string{"sales": nil}}}
-	w.State.Protocol = uint32(protocol.V6)
-	if r := MaskRules(w.State); r != nil {
-		t.Errorf("in protocol 6: %v", r)
-	}
-	w.State.Protocol = protocol.Current
 	if r := MaskRules(w.State); !r.AlertCodes || !slices.Equal(r.Tables, []string{"orders",
 		"sales"}) {
 		t.Error(r)

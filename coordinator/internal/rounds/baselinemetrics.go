@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -58,7 +57,6 @@ func (rs *Rounds) addBaselines(
 			at := len(sum.Scalars) - len(counts) - (len(r.Reviewed)-k)*baseline.CardLen(p.Schema)
 			b = b.WithCard(p.Schema, sum.Scalars[at:], counts, to[i].Examples, p.Declared.LeastEvaluated)
 		}
-		b.Scorecard.Worse = b.Scorecard.Worse && protocol.ReleaseGate.In(r.Protocol)
 		to[i].Baseline = b.Message()
 	}
 	return nil

@@ -183,7 +183,7 @@ func requiredPresent(job *choirv1.JobSpec, seen int) int {
 // exclusionReason returns the reason why a node cannot be invited to a job even if it is online. It
 // returns nil if the node can be invited.
 func exclusionReason(job *choirv1.JobSpec, one presence.Status) *reasons.Reason {
-	if err := checkProtocol(job.Protocol, one.Protocol); err != nil {
+	if err := CheckProtocol(job, one.Protocol); err != nil {
 		return reasons.Plain(err.Error())
 	}
 	return one.Unfit
@@ -270,5 +270,5 @@ func (rs *Rounds) survey(
 		// nodes that were last seen long ago, so that they are not mistaken for such new nodes.
 		within = presence.Retention
 	}
-	return rs.Survey(ctx, s, j, within)
+	return rs.presence.Survey(ctx, s, j.Name, within)
 }

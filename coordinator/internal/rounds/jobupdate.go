@@ -15,7 +15,6 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -360,7 +359,7 @@ func (rs *Rounds) PreviewUpdate(
 	recalled := ok && s.IsRecalled(served)
 	leaves := ok && (recalled || !b.GetComparable())
 	out.Replaces = leaves
-	if leaves && err == nil && protocol.ReleaseGate.In(s.Speaks()) {
+	if leaves && err == nil {
 		var r rival
 		r, err = rs.rivalOf(ctx, s, p)
 		out.Replaces = r.absent

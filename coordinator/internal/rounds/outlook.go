@@ -70,7 +70,7 @@ func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Out
 			Devices: rs.whyTooFewDevices(ctx, s, j)}
 	}
 	spec, today := j.MustSpec(), rs.Today(s)
-	all := rs.Survey(ctx, s, j, SeenWindow(spec))
+	all := rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))
 	o := Outlook{NextRun: rs.NextRun(s, j), Excluded: rs.excluded(ctx, s, j, all),
 		Budget: today.BudgetSpent(j), Update: rs.WhyHeldByUpdate(s, j),
 		Quorum: rs.WhyNoQuorum(ctx, s, j)}

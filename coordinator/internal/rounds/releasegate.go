@@ -13,7 +13,6 @@ import (
 	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model"
@@ -65,9 +64,6 @@ func (rs *Rounds) passGate(
 	ctx context.Context, p *ParsedJob, cmd *choirv1.PublishRelease, all scores,
 ) error {
 	s := rs.Replica.State()
-	if !protocol.ReleaseGate.In(s.Speaks()) {
-		return nil
-	}
 	r, err := rs.rivalOf(ctx, s, p)
 	if err != nil {
 		return err
@@ -85,9 +81,6 @@ func (rs *Rounds) passGate(
 	case evaluated && !p.Declared.Synthetic:
 		why = cmp.Or(releasegate.Check(p.Task, own, &served),
 			whyNotOnRecentRows(s.Jobs[cmd.Job], r.Release))
-		if task.Primary(p.Task, own.Values) > 0 {
-			why = rs.explainMissingLoss(ctx, s, s.Jobs[cmd.Job], r.Version, why)
-		}
 	case r.incomparable != "":
 		why = reasons.New(reasons.NotCompared, r.Version, r.incomparable)
 	default:
@@ -116,7 +109,7 @@ func (rs *Rounds) withRival(
 ) ([]*choirv1.Variant, error) {
 	served := j.Served
 	s := rs.Replica.State()
-	if served.IsZero() && !j.IsBacktesting() && protocol.ReleaseGate.In(s.Speaks()) {
+	if served.IsZero() && !j.IsBacktesting() {
 		r, err := rs.rivalOf(ctx, s, p)
 		if err != nil {
 			return nil, err
@@ -135,8 +128,7 @@ func (rs *Rounds) withRival(
 // facesRival reports whether the release gate applies to a job whose model already has a release.
 func facesRival(s *state.State, spec *choirv1.JobSpec) bool {
 	_, serves := s.Newest(spec.Model)
-	return serves && protocol.ReleaseGate.In(s.Speaks()) && !jobspec.IsQuery(spec) &&
-		jobspec.Publishes(spec)
+	return serves && !jobspec.IsQuery(spec) && jobspec.Publishes(spec)
 }
 
 // AnnounceGate returns what an operator should know about the release gate before a new job trains,

@@ -25,8 +25,6 @@ type rival struct {
 	incomparable string
 	// ignored is an input of the release that the job ignores, if any.
 	ignored string
-	// ownInputs is true if nodes evaluate the release with inputs that the job's schema lacks.
-	ownInputs bool
 }
 
 func (r rival) blob() state.Digest {
@@ -66,8 +64,6 @@ func (rs *Rounds) rivalOf(ctx context.Context, s *state.State, p *ParsedJob) (r 
 		return r, nil
 	}
 	r.incomparable = p.whyIncomparable(s, r.Release, m)
-	r.ownInputs = r.incomparable == "" && p.Schema != nil && p.Declared.NodesEvaluate &&
-		review.OwnInputs(p.Schema, m.Schema) != nil
 	return r, nil
 }
 

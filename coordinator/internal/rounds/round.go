@@ -20,7 +20,6 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err != nil {
 		return err
 	}
-	unmarked := rs.unmarkedEvaluators(ctx, job, r) // ask now, because a node may be upgraded later
 	// Choose how updates are summed: with or without secure aggregation.
 	updates := rs.aggregationOf(job, r)
 	if err := updates.collect(ctx); err != nil { // step 4: wait while all coordinators receive updates
@@ -44,7 +43,7 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err != nil {
 		return err
 	}
-	return rs.close(ctx, job, r, counted, made, unmarked) // step 8: commit the result
+	return rs.close(ctx, job, r, counted, made) // step 8: commit the result
 }
 
 // open returns the job's active round, or plans and opens one.
@@ -98,10 +97,8 @@ func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, a aggrega
 }
 
 // close commits the round's result, which also appends the round's record to the audit log.
-// `unmarked` is the result of unmarkedEvaluators.
 func (rs *Rounds) close(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates, m roundResult,
-	unmarked []string,
 ) error {
 	j, sum := rs.Replica.State().Jobs[job], all.total()
 	spec, minCohort := j.MustSpec(), j.Declared().LeastEvaluated
@@ -132,7 +129,6 @@ func (rs *Rounds) close(
 		e.Reported = publishedMetrics(sum.Evaluations[i].Reported, minCohort)
 		cmd.Evaluations = append(cmd.Evaluations, e)
 	}
-	omitUnmarkedLoss(j, r, unmarked, cmd.Evaluations)
 	if err := rs.addDistances(j, r, sum, cmd.Evaluations); err != nil {
 		return err
 	}

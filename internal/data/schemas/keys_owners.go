@@ -138,9 +138,6 @@ func CanLogPredictions(s *Schema) bool {
 	return s.Problem() == Totals || HasRecords(s) && s.LabelColumn().Kind != ID && s.Problem() != Texts
 }
 
-// LogsWithoutKey reports whether a schema sets LogPredictions in a way that version 6 rejects.
-func LogsWithoutKey(s *Schema) bool { return s.LogPredictions && !s.Keyed() && s.Problem() != Totals }
-
 // LogsPredictions reports whether a table has a prediction log. s may be nil.
 func LogsPredictions(s *Schema) bool { return s != nil && s.LogPredictions && CanLogPredictions(s) }
 

@@ -19,7 +19,6 @@ import (
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -36,14 +35,6 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 		return nil, fmt.Errorf("encode algorithm: %w", err)
 	}
 	return b, nil
-}
-
-// Needs returns the oldest protocol version that supports all of an algorithm's settings. List here
-// each setting that needs a version above protocol.Floor, with Feature.NeededIf.
-//
-// The result for other settings is protocol.Oldest, because old Raft logs contain them.
-func Needs(s *fedavg.Settings) uint32 {
-	return max(protocol.Oldest, protocol.TrainerCode.NeededIf(len(s.TrainerCode.Files) > 0))
 }
 
 // Settings returns a job's algorithm settings. It rejects settings that are not in the canonical

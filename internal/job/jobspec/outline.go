@@ -3,7 +3,6 @@ package jobspec
 import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -34,8 +33,8 @@ func Outline(spec *choirv1.JobSpec) error {
 	}
 	id := blob.ID(spec.Schema)
 	spec.Schema, spec.SchemaBlob = label.Encode(), id[:]
-	// The state machine rejects an outline that states one of the oldest versions.
-	spec.Protocol = max(spec.Protocol, protocol.Floor)
+	// Raising it to the floor would turn a stored job's unchanged settings into an update.
+	spec.Protocol = max(spec.Protocol, outlineNeeds)
 	return nil
 }
 

@@ -14,7 +14,6 @@ import (
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/family"
-	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -141,22 +140,20 @@ func (w *Trainer) evaluateModel(
 		return e, err
 	}
 	if s.Schema == nil {
-		return w.evaluateOwnData(ctx, t, s)
+		return w.evaluateOwnData(ctx, t)
 	}
 	return w.runValidation(ctx, t, s, m, nil)
 }
 
 // evaluateOwnData has the trainer evaluate the loaded model on its own data.
-func (w *Trainer) evaluateOwnData(
-	ctx context.Context, t *choirv1.Task, s *ParsedJob,
-) (model.Evaluation, error) {
+func (w *Trainer) evaluateOwnData(ctx context.Context, t *choirv1.Task) (model.Evaluation, error) {
 	e, err := w.runner.evaluateOwn(ctx)
 	if task.OmitsLoss(&e) && w.Log != nil {
 		w.Log.Warn("the job's metrics omit the loss, because the trainer's evaluator returned none, "+
 			"or one that is negative or too large", "job", t.Job.Name, "round", t.Key.GetRound(),
 			"limit", min(task.MaxReportedLoss, task.MaxReportedLossSum/e.Examples))
 	}
-	return updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e), err
+	return e, err
 }
 
 // runValidation evaluates the model that is loaded in w.runner on the validation split. If the

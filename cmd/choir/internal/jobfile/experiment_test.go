@@ -125,7 +125,7 @@ func TestExperimentFileWithFilesBesideIt(t *testing.T) {
 	var stderr bytes.Buffer
 	req, err := Read(path, Overrides{Schema: filepath.Join(dir, "kinds.yaml"),
 		Public: filepath.Join(dir, "known.csv")}, &stderr)
-	if err != nil || req.Spec.Publish != "" || req.Spec.Protocol != 6 ||
+	if err != nil || req.Spec.Publish != "" || req.Spec.Protocol != 7 ||
 		string(req.Public) != "x,y\n0.5,a\n" {
 		t.Errorf("%v, %v", req, err)
 	}

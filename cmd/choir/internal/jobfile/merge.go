@@ -35,9 +35,6 @@ func Merged(
 		return nil, usererr.WithHint(fmt.Errorf("job %s is not a recurring job with a schema",
 			present.Name), "submit a new job with choir job submit")
 	}
-	if err := requireUpdates(ctx, f); err != nil {
-		return nil, err
-	}
 	base, err := f.JobSchema(ctx, spec)
 	if err != nil {
 		return nil, err

@@ -35,13 +35,7 @@ func (s *source) basis(schema *schemas.Schema) job.Basis {
 
 // stateProtocol records the protocol version that a job's nodes need.
 func stateProtocol(spec *choirv1.JobSpec) {
-	if spec.Differences {
-		spec.Protocol = max(spec.Protocol, uint32(protocol.Differences))
-	}
-	spec.Protocol = max(spec.Protocol, protocol.Floor, state.SchemaNeeds(spec.Schema))
-	if settings, err := jobspec.Settings(spec); err == nil { // CheckSpec reports the error
-		spec.Protocol = max(spec.Protocol, jobspec.Needs(settings))
-	}
+	spec.Protocol = max(spec.Protocol, protocol.Floor, state.SpecNeeds(spec))
 }
 
 // specOf converts a description whose defaults are filled in to a validated specification.

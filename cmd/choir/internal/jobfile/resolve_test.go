@@ -116,7 +116,7 @@ func TestLengthOfAJob(t *testing.T) {
 
 func TestANewJobStatesTheFloor(t *testing.T) {
 	want, _, _ := submitted(t, "", current)
-	for keys, version := range map[string]uint32{"": 6, "protocol: 2": 6, "protocol: 7": 7} {
+	for keys, version := range map[string]uint32{"": 7, "protocol: 6": 7, "protocol: 8": 8} {
 		s, _, _ := submitted(t, keys, current)
 		if s.Spec.Protocol != version || string(s.Spec.Algorithm) != string(want.Spec.Algorithm) {
 			t.Errorf("%q: protocol %d with %s", keys, s.Spec.Protocol, s.Spec.Algorithm)

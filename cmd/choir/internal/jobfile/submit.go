@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -34,11 +33,6 @@ func (s *Submission) Submit(
 	}
 	if err := s.checkResults(nil); err != nil {
 		return err
-	}
-	if s.Backtest.GetWorse() {
-		if err := f.Require(ctx, protocol.ReleaseGate, "the key backtest.worse"); err != nil {
-			return err
-		}
 	}
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return err
@@ -101,9 +95,6 @@ func (s *Submission) Replace(
 		return nil, usererr.WithHint(fmt.Errorf("only recurring jobs can be updated, and job %s is not "+
 			"one", present.Name), "submit a job with a different name, and set model: "+s.Spec.Model)
 	}
-	if err := requireUpdates(ctx, f); err != nil {
-		return nil, err
-	}
 	if err := s.keepLocalColumns(present); err != nil {
 		return nil, err
 	}
@@ -131,12 +122,6 @@ func (s *Submission) Replace(
 		fmt.Fprintln(stderr, "choir:", note)
 	}
 	return reply, nil
-}
-
-// requireUpdates refuses a job update during an upgrade. Older coordinators store no keys, and
-// would take an unchanged job file for an update.
-func requireUpdates(ctx context.Context, f *client.Federation) error {
-	return f.Require(ctx, protocol.JobKeys, "a job update")
 }
 
 // SendUpdate lists the nodes that a job update would exclude, and then sends the update.

@@ -12,7 +12,6 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -23,6 +22,10 @@ import (
 // modelKeys are the keys whose defaults are chosen for the kind of model.
 var modelKeys = []string{"architecture", "inputs", "init", "recommend", "repeats", "local",
 	"strategy", "compression", "rounds", "stop_early", "release", "personalise", "student_rate"}
+
+// requestsBounds is the smallest value of the key protocol with which an update adds bounds to the
+// counts of a device job that was stored without them.
+const requestsBounds = 6
 
 // dependencies lists the keys that get today's defaults if an update changes another key.
 var dependencies = []struct{ changed, reset []string }{
@@ -104,7 +107,7 @@ func (s *Submission) applyTo(
 		return nil, err
 	}
 	// A job that was submitted without bounds on its devices' counts gets them on request.
-	if stored.BoundsCounts() && !stored.BoundedCounts && s.file.Protocol < protocol.Floor {
+	if stored.BoundsCounts() && !stored.BoundedCounts && s.file.Protocol < requestsBounds {
 		fresh.BoundedCounts = false
 	}
 	table, err := tablespec.Parse(present.TableSettings)

@@ -64,7 +64,7 @@ func TestRemovedKeysAndDependentKeysGetTodaysDefaults(t *testing.T) {
 	const devices = "population: devices\nprivacy: {updates: plain}\n"
 	for _, keys := range []string{boosted, logistic, "personalise: false", "gate_answers: false",
 		"duration: 1m", "canary: 10%", "stop_early: {patience: 0}", "robust: {rule: median}", noCodec,
-		"compression: {bits: 8}", "privacy: {updates: masked}", devices, "protocol: 7",
+		"compression: {bits: 8}", "privacy: {updates: masked}", devices, "protocol: 8",
 		"privacy: {updates: masked, hide_among: 5}\ngoal: 7"} {
 		for _, both := range []string{"", "rounds: 7\n"} {
 			for _, files := range [][2]string{{both + keys, both}, {both, both + keys}} {
@@ -129,7 +129,7 @@ func TestAJobWithoutStoredKeysKeepsAndNamesItsValues(t *testing.T) {
 			t.Errorf("%+v: changed %s; %s", c, changedKeys(t, before.Spec, got.Spec), note)
 		}
 		got, _ = updated(t, present, jobFile(t, "seed: 1\n"+c.now), current)
-		if changed := changedKeys(t, before.Spec, got.Spec); changed != "seed" || got.Spec.Protocol != 6 {
+		if changed := changedKeys(t, before.Spec, got.Spec); changed != "seed" || got.Spec.Protocol != 7 {
 			t.Errorf("%+v with a seed: changed %s in protocol %d", c, changed, got.Spec.Protocol)
 		}
 	}

@@ -61,7 +61,7 @@ func TestEpsilonCoversAllRunsOfARow(t *testing.T) {
 		settings, _ := jobspec.Settings(s.Spec)
 		entry, round := dp.Prices(settings.Privacy)
 		if got := entry.Add(round.Times(2 * runs)).Epsilon(1e-5); got > 8 || got < 7.98 ||
-			jobspec.Declare(s.Spec).RoundsOfRow(s.Spec) != 2*runs || s.Spec.Protocol != 6 {
+			jobspec.Declare(s.Spec).RoundsOfRow(s.Spec) != 2*runs || s.Spec.Protocol != 7 {
 			t.Errorf("every %s: epsilon %v; %s", every, got, s.WindowNote())
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
-	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -39,9 +38,6 @@ Example: choir job restart purchase`
 func (c *restartCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f, err := c.Open(t)
 	if err != nil {
-		return err
-	}
-	if err := f.Require(ctx, protocol.Restarts, "a restart"); err != nil {
 		return err
 	}
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})

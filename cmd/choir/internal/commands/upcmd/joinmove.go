@@ -197,15 +197,13 @@ func (c *JoinCommand) printTakeover(m *member, move *node.Move) error {
 	switch masked := len(move.Regroup) > 0 || m.config.Policy.Peers != ""; {
 	case masked && move.KeptPlace:
 		move.Regroup = nil
-		masks = "\nThe node keeps its place in masked jobs, and pins still hold on peers of version 6 " +
-			"or later.\n"
+		masks = "\nThe node keeps its place in masked jobs, and its peers' pins still hold.\n"
 	case masked:
 		masks = fmt.Sprintf("\nOwners who have pinned %s must replace its line in their peers file "+
 			"with:\n  %s %s\n", move.From, move.Fingerprint, m.Name)
 	}
 	if len(move.Regroup) > 0 {
-		masks += regroupAdvice(move) + "A node loses its place if it was revoked, or if a coordinator " +
-			"or peer is older than version 6.\n"
+		masks += regroupAdvice(move) + "A node loses its place if it was revoked.\n"
 	}
 	if peers := m.config.Policy.Peers; peers != "" {
 		masks += "This node's own pins are in " + peers + ".\n"

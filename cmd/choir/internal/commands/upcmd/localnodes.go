@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -25,10 +24,6 @@ func (d *deployment) localNodes() []string {
 // recordLocalNodes tells the coordinators about the local nodes that they do not know as such, for
 // example those of an older directory. Nobody receives the token.
 func (d *deployment) recordLocalNodes(ctx context.Context, f *client.Federation) error {
-	status, err := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{})
-	if err != nil || !protocol.LocalNodes.In(status.Protocol) {
-		return client.Explain(err)
-	}
 	nodes, err := f.Nodes(ctx)
 	if err != nil {
 		return client.Explain(err)

@@ -152,8 +152,7 @@ func (c *MoveCommand) confirm(t *cli.Terminal, m *node.Move, staying []string) e
 	}
 	if len(m.Regroup) > 0 {
 		fmt.Fprintf(t.Err, "%s takes the place of %s in masked jobs and in its peers' pins. Do not "+
-			"revoke %[2]s, and first\nupgrade any coordinators and peers older than version 6. "+
-			"Otherwise these jobs need a regrouping: %s.\n",
+			"revoke %[2]s,\nor these jobs need a regrouping: %s.\n",
 			c.To, m.From, strings.Join(m.Regroup, ", "))
 	}
 	if len(staying) > 0 {
