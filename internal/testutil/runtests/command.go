@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -22,7 +23,10 @@ type command struct {
 	tier     tier.Tier
 	flags    []string
 	packages []string
-	tests    []string // tests that must run; empty means all tests of c.tier
+	tests    []string // tests or subtests that must run; empty means all tests of c.tier
+	env      []string // nil means this process's environment
+
+	cpu time.Duration // the CPU time of the build and the tests, set by run
 }
 
 var runFlag = regexp.MustCompile(`^--?run($|=)`)
@@ -89,7 +93,7 @@ func (c *command) covers(pkg string) bool {
 // run runs go test, adds the results to the report and copies the JSON events to log.
 func (c *command) run(r *report, log io.Writer) error {
 	cmd := exec.Command("go", slices.Concat([]string{"test", "-json"}, c.selectedFlags(), c.packages)...)
-	cmd.Env = append(os.Environ(), "CHOIR_TIER="+c.tier.String())
+	cmd.Env = append(c.environment(), "CHOIR_TIER="+c.tier.String())
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()
@@ -105,14 +109,31 @@ func (c *command) run(r *report, log io.Writer) error {
 	if err := cmp.Or(cmd.Wait(), readErr); err != nil && !results.failed {
 		r.fail("go test", fmt.Sprintf("%s%v\n", &stderr, err), c.rerunCommand("", c.packages...))
 	}
+	c.cpu = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	return nil
+}
+
+func (c *command) environment() []string {
+	if c.env == nil {
+		return os.Environ()
+	}
+	return slices.Clone(c.env)
 }
 
 func (c *command) selectedFlags() []string {
 	if len(c.tests) == 0 {
 		return c.flags
 	}
-	return slices.Concat(c.flags, []string{"-run", "^(" + strings.Join(c.tests, "|") + ")$"})
+	var patterns []string
+	for _, name := range c.tests {
+		patterns = append(patterns, exactly(name))
+	}
+	return slices.Concat(c.flags, []string{"-run", strings.Join(patterns, "|")})
+}
+
+// exactly returns the pattern for -run that selects one test or subtest.
+func exactly(test string) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
 }
 
 func readEvents(from io.Reader, log io.Writer, add func(event)) error {
@@ -137,15 +158,14 @@ var relevantEnv = regexp.MustCompile(`^(CHOIR_(TEST_\w+|DATA|KERNEL|PYTHON)|CGO_
 // is empty.
 func (c *command) rerunCommand(test string, packages ...string) string {
 	words := []string{"CHOIR_TIER=" + c.tier.String()}
-	for _, variable := range slices.Sorted(slices.Values(os.Environ())) {
+	for _, variable := range slices.Sorted(slices.Values(c.environment())) {
 		if name, value, _ := strings.Cut(variable, "="); relevantEnv.MatchString(name) {
 			words = append(words, name+"="+quote(value))
 		}
 	}
 	flags := c.selectedFlags()
 	if test != "" {
-		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
-		flags = slices.Concat(c.flags, []string{"-run", pattern})
+		flags = slices.Concat(c.flags, []string{"-run", exactly(test)})
 	}
 	dir, _ := os.Getwd() // the directory exists: go test just ran in it
 	for _, arg := range slices.Concat([]string{"go", "-C", dir, "test"}, flags, packages) {

@@ -3,11 +3,13 @@
 //
 //	runtests [-p N] [-log FILE] SUITE [GO TEST FLAG...] [./PACKAGE...]
 //	runtests [-log FILE] unit|unit+long|ci [GO TEST ARGUMENT...]
+//	runtests [-p N] [-log FILE] change [-n] [-budget TIME] [-suites DIR] [-always FILE] COMMIT
 //	runtests list
 //
 // The report lists skipped tests with their reasons, followed by each failing test's name, output
-// and rerun command. The name of a tier runs go test once with it. "list" prints the tests that
-// belong to a suite. Package tier describes the tiers and suites.
+// and rerun command. The name of a tier runs go test once with it. "change" runs the tests that
+// are nearest to the change since a commit. "list" prints the tests that belong to a suite. Package
+// tier describes the tiers and suites.
 package main
 
 import (
@@ -39,21 +41,25 @@ func run(args []string, out io.Writer) error {
 		"appended")
 	_ = flags.Parse(args) // Parse exits on error
 	if flags.NArg() == 0 || *width < 1 {
-		return errors.New("usage: runtests [-p N] [-log FILE] unit|ci|list|SUITE [GO TEST ARGUMENT...]")
+		return errors.New("usage: runtests [-p N] [-log FILE] unit|ci|change|list|SUITE " +
+			"[ARGUMENT...]")
 	}
 	if flags.Arg(0) == "list" {
 		return list(out)
-	}
-	commands, err := plan(flags.Arg(0), flags.Args()[1:])
-	if err != nil {
-		return err
 	}
 	log, err := os.OpenFile(*logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+	if flags.Arg(0) == "change" {
+		return checkChange(flags.Args()[1:], *width, out, log)
+	}
 
+	commands, err := plan(flags.Arg(0), flags.Args()[1:])
+	if err != nil {
+		return err
+	}
 	r := &report{out: out}
 	var group errgroup.Group
 	group.SetLimit(*width)

@@ -43,6 +43,12 @@ func (r *report) fail(test, output, command string) {
 		fmt.Sprintf("\n--- FAIL: %s\n%srepeat: %s\n", test, elideMiddle(output), command))
 }
 
+func (r *report) hasFailed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.failures) > 0
+}
+
 // elideMiddle omits the middle of a long output. It keeps the start, where panics appear, and the
 // end, where errors appear.
 func elideMiddle(output string) string {

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"go/ast"
 	"go/build"
+	"go/doc"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io"
 	"io/fs"
 	"path"
@@ -17,10 +20,14 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A test is a top-level test or fuzz target that refers to at least one tier.Suite.
+// A test is a top-level test, a fuzz target or an example with output.
 type test struct {
-	pkg, name string // package directory and function name, such as ./node/store and TestRepair
-	suites    []tier.Suite
+	pkg, name   string       // directory and function name, such as ./node/store and TestRepair
+	suites      []tier.Suite // all that it refers to
+	required    tier.Suite   // the one without which it skips itself; empty in the unit tier
+	file        string
+	first, last int    // its lines
+	scripts     string // the folder in testdata/script whose scripts it runs as subtests, if any
 }
 
 var (
@@ -31,7 +38,7 @@ var (
 		`flag\.(Bool|Duration|Float|Func|Int|Lookup|String|Text|Uint|Var)\w*)$`)
 )
 
-// scan finds the tests that belong to a suite. It returns an error for code that could exclude a
+// scan finds the tests and their suites. It returns an error for code that could exclude a
 // test from every tier: a test flag, a direct call to Skip, a build constraint that CI does not
 // satisfy, or a reference to a suite outside a test function.
 func scan(tree fs.FS) ([]test, error) {
@@ -50,13 +57,12 @@ func scan(tree fs.FS) ([]test, error) {
 	return s.tests, errors.Join(append(s.violations, err)...)
 }
 
-// ignored reports whether scan should skip a directory. The two packages that implement the tiers
-// are exempt from the tier rules.
+// ignored reports whether scan should skip a directory. The package that implements the tiers is
+// exempt from their rules.
 func ignored(dir string) bool {
 	base := path.Base(dir)
 	return dir != "." && base[0] == '.' || base == "testdata" || base == "node_modules" ||
-		slices.Contains([]string{"build", "dist", "internal/testutil/tier",
-			"internal/testutil/runtests"}, dir)
+		slices.Contains([]string{"build", "dist", "internal/testutil/tier"}, dir)
 }
 
 type scanner struct {
@@ -71,7 +77,8 @@ func (s *scanner) file(name string) error {
 	if err != nil || !strings.HasSuffix(name, "_test.go") && !strings.Contains(string(text), `"testing"`) {
 		return err
 	}
-	file, err := parser.ParseFile(s.files, name, text, parser.SkipObjectResolution)
+	file, err := parser.ParseFile(s.files, name, text,
+		parser.SkipObjectResolution|parser.ParseComments)
 	if err != nil {
 		return err
 	}
@@ -93,13 +100,51 @@ func (s *scanner) file(name string) error {
 		case isTest && !built && !emulated.MatchString(name+" "+f.Name.Name):
 			s.addViolation(decl, "no test tier builds %s on linux/amd64; replace its build constraint "+
 				"with a suite from package tier", f.Name)
-		case isTest && len(suites) > 0:
-			s.tests = append(s.tests, test{"./" + path.Dir(name), f.Name.Name, suites})
-		case len(suites) > 0:
+		case built && (isTest || ok && hasOutput(file, f)):
+			s.tests = append(s.tests, s.describe(name, f, suites))
+		case !isTest && len(suites) > 0:
 			s.addViolation(decl, "the suite %s is named outside of a test; move it into the test", suites[0])
 		}
 	}
 	return nil
+}
+
+// hasOutput reports whether a function is an example that go test runs.
+func hasOutput(file *ast.File, f *ast.FuncDecl) bool {
+	name, ok := strings.CutPrefix(f.Name.Name, "Example")
+	return ok && slices.ContainsFunc(doc.Examples(file), func(e *doc.Example) bool {
+		return e.Name == name && e.Output != ""
+	})
+}
+
+func (s *scanner) describe(file string, f *ast.FuncDecl, suites []tier.Suite) test {
+	t := test{pkg: "./" + path.Dir(file), name: f.Name.Name, suites: suites, file: file,
+		first: s.files.Position(f.Pos()).Line, last: s.files.Position(f.End()).Line}
+	ast.Inspect(f, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.FuncLit:
+			return false // a subtest may require more than its parent
+		case *ast.CallExpr:
+			if method, ok := n.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "Require" {
+				t.required = cmp.Or(t.required, suiteNamed(method.X))
+			}
+			if types.ExprString(n.Fun) == "runScripts" && len(n.Args) == 2 {
+				t.scripts = strings.Trim(types.ExprString(n.Args[1]), `"`)
+			}
+		}
+		return true
+	})
+	return t
+}
+
+// suiteNamed returns the suite of an expression such as tier.Long, and otherwise "".
+func suiteNamed(n ast.Node) tier.Suite {
+	name, ok := strings.CutPrefix(selector(n), "tier.")
+	suite := tier.Suite(strings.ToLower(name))
+	if !ok || !slices.Contains(tier.Suites(), suite) {
+		return ""
+	}
+	return suite
 }
 
 // `emulated` matches the tests that CI runs only in its "arm" and "windows" stages. The ordinary
@@ -124,9 +169,7 @@ func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
 				"or use tier.Unsupported or tier.Size",
 				selector(call.Fun))
 		}
-		name, ok := strings.CutPrefix(selector(n), "tier.")
-		suite := tier.Suite(strings.ToLower(name))
-		if ok && slices.Contains(tier.Suites(), suite) && !slices.Contains(suites, suite) {
+		if suite := suiteNamed(n); suite != "" && !slices.Contains(suites, suite) {
 			suites = append(suites, suite)
 		}
 		return true

@@ -76,8 +76,24 @@ func TestScanFindsSuites(t *testing.T) {
 		func TestBoth(t *testing.T) {
 			tier.MLflow.Require(t)
 			t.Run("more", func(t *testing.T) { helper(tier.Soak, tier.Soak) })
+		}
+		func TestSweep(t *testing.T) {
+			_ = tier.Soak.Size(1, 9)
+			t.Run("more", func(t *testing.T) { tier.Python.Require(t) })
+			runScripts(t, "unit")
+		}
+		func Example_compiled() {}
+		func Example_run() {
+			// Output: 1
 		}`)
-	want := []test{{"./a", "TestBoth", []tier.Suite{tier.MLflow, tier.Soak}}}
+	want := []test{
+		{pkg: "./a", name: "TestUnit", file: "a/a_test.go", first: 2, last: 2},
+		{pkg: "./a", name: "TestBoth", file: "a/a_test.go", first: 3, last: 6,
+			suites: []tier.Suite{"mlflow", "soak"}, required: "mlflow"},
+		{pkg: "./a", name: "TestSweep", file: "a/a_test.go", first: 7, last: 11,
+			suites: []tier.Suite{"soak", "python"}, scripts: "unit"},
+		{pkg: "./a", name: "Example_run", file: "a/a_test.go", first: 13, last: 15},
+	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}
