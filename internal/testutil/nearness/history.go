@@ -3,7 +3,6 @@ package nearness
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -41,6 +40,13 @@ func (c *Change) history() ([]commit, error) {
 	}
 	return commits, nil
 }
+
+// A commit has its full weight up to these numbers of test files and of all files. Larger ones are
+// often renames and rewordings, whose files have little in common.
+const (
+	focusedTests = 3
+	focusedFiles = 8
+)
 
 // maxBlamed limits the files whose lines are traced, because each takes git up to half a second.
 const maxBlamed = 50
@@ -88,16 +94,12 @@ func (c *Change) sameLines(commits []commit, tests testTexts) (map[string]float6
 		if share := shares[commit.hash]; share > 0 {
 			edited := tests.among(commit.paths)
 			for _, name := range edited {
-				evidence[name] += share / math.Sqrt(float64(len(edited)))
+				evidence[name] += share * min(1, focusedTests/float64(len(edited)))
 			}
 		}
 	}
 	return evidence, nil
 }
-
-// focusedCommit is the number of files up to which a commit has its full weight. Larger ones are
-// often renames and rewordings, whose files have little in common.
-const focusedCommit = 8
 
 // sameFiles estimates the probability that a commit which edits a changed file also edits a test,
 // and sums it over the changed files. See Zimmermann et al., "Mining Version Histories to Guide
@@ -119,7 +121,7 @@ func (c *Change) sameFiles(commits []commit, tests testTexts) map[string]float64
 			if _, known := testsOf[commit.hash]; !known {
 				testsOf[commit.hash] = tests.among(commit.paths)
 			}
-			weight := min(1, focusedCommit/float64(len(commit.paths)))
+			weight := min(1, focusedFiles/float64(len(commit.paths)))
 			for _, name := range testsOf[commit.hash] {
 				evidence[name] += weight / float64(len(edits[f.path]))
 			}

@@ -25,8 +25,8 @@ const (
 	filesWeight    = 2    // see Change.sameFiles
 	termsWeight    = 1.5  // see sharedTerms
 	namesakeWeight = 1    // store_test.go for store.go
-	packageWeight  = 0.3  // it tests a changed package
-	importerWeight = 0.05 // it tests a direct importer of a changed package
+	packageWeight  = 0.4  // it tests a changed package
+	importerWeight = 0.15 // it tests a direct importer of a changed package
 )
 
 // A Score says how near a test file is to a change.
