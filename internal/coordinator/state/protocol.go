@@ -407,7 +407,7 @@ func Needs(c *choirv1.Command) uint32 {
 }
 
 // SpecNeeds returns the oldest protocol version that nodes must support to run a job. Of the
-// features up to the floor it tests only the label's kind, because a job of the oldest version
+// features up to version 6 it tests only the label's kind, because a job of the oldest version
 // treats other labels differently.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	label := task.LabelKind(s.GetSchema())
@@ -425,8 +425,8 @@ func algorithmNeeds(settings []byte) uint32 {
 	return jobspec.Needs(&s)
 }
 
-// SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each key
-// that needs a version above protocol.Floor, with Feature.NeededIf.
+// SchemaNeeds returns the oldest protocol version that supports a job's schema. List here each new
+// key that older nodes would misread, with Feature.NeededIf. Old logs need the keys that are listed.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		FoldIDs bool
