@@ -16,8 +16,8 @@
 // nats, which corresponds to a probability of 1e-7. `choir simulate replay` caps it at 13.8 nats,
 // or a probability of 1e-6.
 //
-// Coordinators repeat decisions based on an Evaluation or on [Moments] when they replay the Raft
-// log, so the integer arithmetic of these two types must never change.
+// Coordinators repeat decisions based on an Evaluation or on [Moments] when they replay Raft entries
+// of protocol 7 or older, so the integer arithmetic of these two types must never change.
 //
 // # Where two models are compared
 //

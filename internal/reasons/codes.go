@@ -142,6 +142,12 @@ const (
 	FixAwaitNodes Code = "FIX_AWAIT_NODES"
 )
 
+// Reasons why training stops early.
+const (
+	NoGainInRounds Code = "NO_GAIN_IN_ROUNDS"
+	NoGainOnRows   Code = "NO_GAIN_ON_ROWS"
+)
+
 // Reasons why a run publishes no release. NotReleased takes one of the other codes in this group as
 // its argument.
 const (

@@ -63,7 +63,7 @@ func TestCallsFitTheirCodes(t *testing.T) {
 	codes, files, checked := declared(t), token.NewFileSet(), map[Code]bool{}
 	for _, dir := range []string{"coordinator", "internal/coordinator/state", "coordinator/internal/*",
 		"node", "node/internal/*", "internal/eval/baseline",
-		"internal/eval/releasegate", "internal/eval/scorecard"} {
+		"internal/eval/releasegate", "internal/eval/scorecard", "internal/eval/stopping"} {
 		paths, _ := filepath.Glob("../../" + dir + "/*.go")
 		for _, path := range paths {
 			if strings.HasSuffix(path, "_test.go") {

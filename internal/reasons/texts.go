@@ -135,6 +135,11 @@ var texts = map[Code]string{
 		"are permanently gone",
 	FixAwaitNodes: "it waits for %s: nodes stop counting after %s",
 
+	NoGainInRounds: "training stopped after round %s because the last %s rounds did not improve the " +
+		"model",
+	NoGainOnRows: "training stopped after round %s because the model did not improve over the last " +
+		"%s validation rows",
+
 	NotReleased: "the previous release stays in use: %s",
 	NoMetric:    "the new model's %s could not be computed from the validation rows",
 	NotBetter:   "pooled %s is %s for the release in use and %s for the new model",

@@ -24,8 +24,8 @@ import (
 
 // Task evaluates a model and interprets its outputs, for one kind of label.
 //
-// Coordinators base decisions on Check, Within and the metrics, and must reach the same decisions
-// when they replay their logs. For a given Evaluation, these results must therefore never change.
+// Coordinators call Check when they replay their logs, and for entries of protocol 7 or older also
+// Within and the metrics. For a given Evaluation, these results must therefore never change.
 type Task interface {
 	// Measure evaluates a model's outputs against the labels y, and returns totals that can be
 	// added across nodes. outputs has one row per label.

@@ -193,13 +193,11 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 		return ok && made.Withheld() != ""
 	}
 	spec := j.MustSpec()
-	winner, _, ok := j.Winner(spec)
-	if !ok || len(winner.Evaluations) == 0 {
+	r := j.Closed(spec.Rounds + 1)
+	if r == nil || len(r.Evaluation) == 0 {
 		return false
 	}
-	labelTask := jobspec.Task(spec)
-	metrics := winner.Evaluations[0].Figures(labelTask)
-	return len(metrics) == 0 || metrics[task.Primary(labelTask, metrics)] == task.Unknown
+	return j.Scores(r)[0].Primary(jobspec.Task(spec)) == task.Unknown
 }
 
 // thenRun returns the last part of an alert's advice, for a fix that takes effect only in the job's

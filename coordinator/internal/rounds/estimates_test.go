@@ -1,12 +1,13 @@
 package rounds
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
-	"choir.example/internal/reasons"
+	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -46,16 +47,39 @@ func TestOnlyOptionalStatisticsStopWaitingForASet(t *testing.T) {
 
 func TestAReleaseOfRecentRowsIsNotReplacedWithoutAComparison(t *testing.T) {
 	j := maskedNetwork(t, review.Plan{})
-	served := state.Release{Job: "other", Version: 3}
-	if why := whyNotOnRecentRows(j, served); why != nil {
-		t.Errorf("a release of all rows: %v", why)
+	served := rival{Release: state.Release{Job: "other", Version: 3, Variants: []state.Variant{{}}}}
+	needsRecentRows := func() bool {
+		p := &ParsedJob{Job: jobspec.Job{Declared: j.Declared()}}
+		e, err := gatherEvidence(j, p, nil, measurements{}, served)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return e.Rival.NeedsRecentRows
+	}
+	if needsRecentRows() {
+		t.Error("a release of all rows needs a comparison on recent rows")
 	}
 	served.Train = review.Window{At: 1, Newest: 250_000}
-	if why := whyNotOnRecentRows(j, served); !why.Is(reasons.NotCompared) {
-		t.Errorf("without a complete set: %v", why)
+	if !needsRecentRows() {
+		t.Error("without a complete set, the release needs no comparison on recent rows")
 	}
 	j.Review = &review.Review{}
-	if why := whyNotOnRecentRows(j, served); why != nil {
-		t.Errorf("with a complete set: %v", why)
+	if needsRecentRows() {
+		t.Error("a complete set has not compared the models on recent rows")
+	}
+}
+
+// The fixed set is a, b, c and d.
+func TestGuardEstimatesAreQuotedOnlyForCompleteSets(t *testing.T) {
+	for counted, hides := range map[string]bool{"a b c d": false, "a b c": true, "a b c d e": true} {
+		names := strings.Fields(counted)
+		group := state.Group{Members: names, Survivors: 1<<len(names) - 1, Counted: true}
+		j := maskedNetwork(t, review.Plan{})
+		j.Rounds = []*state.Round{{Number: 13, Phase: state.PhaseClosed, Candidates: []state.Digest{{2}},
+			Evaluation: make([]state.Evaluation, 1), Estimates: make([]state.Estimate, 1),
+			Masks: &state.Masks{Groups: []state.Group{group}}}}
+		if m := nodeMeasurements(state.New(), j, state.Contender{}); m.hidesFigures != hides {
+			t.Errorf("with %s, figures are hidden: %v", counted, m.hidesFigures)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/gate"
+	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
@@ -51,51 +52,69 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 	}
 }
 
+func sumsOf(e *choirv1.EvaluationSum) model.Evaluation {
+	return model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
+		Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
+}
+
+// addMetrics computes an evaluation's metrics from its sums.
+func addMetrics(labelTask task.Task, e *choirv1.EvaluationSum) {
+	sums := sumsOf(e)
+	e.Values = task.Values(labelTask, &sums)
+	isPositive := func(count int64) bool { return count > 0 }
+	if slices.ContainsFunc(e.Positives, isPositive) && slices.ContainsFunc(e.Negatives, isPositive) {
+		e.AucMillionths = sums.AUCMillionths()
+	}
+}
+
 // evaluatePublic uses public or synthetic rows to evaluate a job's release candidates. The
 // candidates are the models of the last round and of the best round. The chosen model and its
 // evaluations are recorded in cmd. The result also has the served model's score.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, p *ParsedJob, cmd *choirv1.PublishRelease,
-) (scores, error) {
+) (measurements, error) {
 	own, err := rs.candidates(ctx, j, p)
 	if err != nil {
-		return nil, err
+		return measurements{}, err
 	}
 	vs, err := rs.withRival(ctx, j, p, own)
 	if err != nil {
-		return nil, err
+		return measurements{}, err
 	}
 	measure, err := rs.publicEvaluator(ctx, j, p)
 	if err != nil {
-		return nil, err
+		return measurements{}, err
 	}
 	n, distances := len(p.variants()), p.Distances(len(vs))
+	scores := map[state.Digest]releasegate.Score{}
 	var full *gate.Recorder
 	for i, v := range vs {
 		m, err := rs.LoadModel(ctx, state.Digest(v.Blob))
 		if err != nil {
-			return nil, err
+			return measurements{}, err
 		}
 		if m.Schema == nil {
-			return nil, abandonf("variant %s has no schema", v.Name)
+			return measurements{}, abandonf("variant %s has no schema", v.Name)
 		}
 		heard := gate.NewRecorder(m, m.Predictor())
 		e, err := measure(m, heard)
 		if err != nil {
-			return nil, abandon(err)
+			return measurements{}, abandon(err)
 		}
 		v.Evaluation = evaluationSum(0, e)
 		if i%n == 0 {
 			full = heard
 			if v.Evaluation.Baseline, err = rs.publicBaseline(ctx, p, m, &e); err != nil {
-				return nil, err
+				return measurements{}, err
 			}
 		} else if i < distances.Candidates() {
 			v.Evaluation.DistancePpm = gate.DistanceBetween(full, heard).Millionths()
 		}
 		if v.Evaluation.MeanRatioPpm, err = rs.meanRatio(ctx, p, m); err != nil {
-			return nil, err
+			return measurements{}, err
 		}
+		addMetrics(p.Task, v.Evaluation)
+		scores[state.Digest(v.Blob)] = scoreOf(v.Evaluation)
 	}
 	if i := slices.IndexFunc(vs,
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
@@ -106,10 +125,11 @@ func (rs *Rounds) evaluatePublic(
 	cmd.Validation = p.spec.Validation
 	cmd.Round = j.Trained
 	cmd.Variants = last
-	if len(best) > 0 && p.better(best[0], last[0]) {
+	point := func(v *choirv1.Variant) stopping.Point { return scores[state.Digest(v.Blob)].Point(p.Task, 0) }
+	if len(best) > 0 && jobspec.StopRule(p.spec).Better(p.Task, point(best[0]), point(last[0])) {
 		cmd.Round, cmd.Variants = j.Best.Round, best
 	}
-	return publicScores(p, vs), nil
+	return measurements{scores: scores}, nil
 }
 
 // meanRatio measures whether a private model's predictions are too high or too low on average. It
@@ -188,14 +208,4 @@ func (rs *Rounds) publicEvaluator(
 		}
 		return e, err
 	}, nil
-}
-
-// better reports whether variant a scored better than variant b on a public dataset.
-func (p *ParsedJob) better(a, b *choirv1.Variant) bool {
-	point := func(e *choirv1.EvaluationSum) stopping.Point {
-		sum := &model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
-			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
-		return stopping.PointOf(0, 0, sum, task.Values(p.Task, sum))
-	}
-	return jobspec.StopRule(p.spec).Better(p.Task, point(a.Evaluation), point(b.Evaluation))
 }

@@ -5,8 +5,10 @@ import (
 	"context"
 
 	"choir.example/internal/coordinator/state"
-	"choir.example/internal/eval/review"
+	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -48,10 +50,9 @@ func (rs *Rounds) withBest(
 	return append(out, best...), nil
 }
 
-// publish commits the release of a job whose rounds have all closed. It writes only digests and
-// sums to the Raft log. The state machine uses these to decide, in exact integer arithmetic,
-// whether each variant passes its quality gate. `spent` is the reason why a private job is ending
-// early, or empty if it is not.
+// publish decides whether the model of a job whose rounds have all closed is released, lost or held,
+// and commits that decision. `spent` is the reason why a private job is ending early, or empty if it
+// is not.
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
 	s := rs.Replica.State()
 	j := s.Jobs[job]
@@ -67,39 +68,83 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	if spec.EveryMs > 0 || j.Limits.Until != 0 {
 		cmd.TimeMs = rs.Config.Now().UnixMilli()
 	}
-	var measured scores
+
+	// Choose between the last and the best round's model, on public rows or on those of the nodes.
+	var measured measurements
 	if len(spec.Validation) > 0 || p.Declared.Synthetic {
-		if measured, err = rs.evaluatePublic(ctx, j, p, cmd); err != nil {
-			return err
-		}
+		measured, err = rs.evaluatePublic(ctx, j, p, cmd)
 	} else {
-		// A run that is evaluated on recent rows needs no second comparison on those.
-		var recent review.Window
-		if j.Plan.Validation.All() {
-			served, _ := s.Newest(spec.Model)
-			recent = served.Train
+		winner := chooseWinner(j, spec)
+		if !protocol.LeaderDecisions.In(s.Speaks()) {
+			winner, _ = j.LegacyWinner(spec)
 		}
-		measured = nodeScores(j, p, recent)
-		winner, _, _ := j.Winner(spec)
-		names := p.variants()
-		cmd.Round, cmd.Evaluation = winner.Round, j.Closed(spec.Rounds+1).Key(job)
-		for i, id := range winner.Variants {
-			file, err := rs.blobs.Open(ctx, id)
-			if err != nil {
-				return abandonf("cannot load variant %s: %v", names[i], err)
-			}
-			file.Close()
-			cmd.Variants = append(cmd.Variants,
-				&choirv1.Variant{Name: names[i], Blob: id[:], Bytes: uint64(file.Size())})
-		}
+		measured = nodeMeasurements(s, j, winner)
+		cmd.Round = winner.Round
+		cmd.Evaluation = j.Closed(spec.Rounds + 1).Key(job)
+		cmd.Variants, err = rs.describeVariants(ctx, p, winner.Variants)
 	}
-	if err := rs.passGate(ctx, p, cmd, measured); err != nil {
+	if err != nil {
 		return err
 	}
+
+	// Another release may have appeared during the evaluation, so look up the rival only now.
+	rival, err := rs.rivalOf(ctx, rs.Replica.State(), p)
+	if err != nil {
+		return err
+	}
+	evidence, err := gatherEvidence(j, p, cmd.Variants, measured, rival)
+	if err != nil {
+		return abandon(err)
+	}
+	d := releasegate.Decide(evidence)
+	cmd.Gate = &choirv1.GateDecision{Newest: rival.Version, Outcome: string(d.Outcome)}
+	cmd.Gate.Reason, cmd.Gate.Cause = reasonpb.Encode(d.Why.Shorten(state.MaxReason / 4))
 	var files [][]byte
-	for _, v := range cmd.Variants {
+	for i, v := range cmd.Variants {
+		v.Published = d.Withheld[i] == ""
+		v.Reason = d.Withheld[i]
 		files = append(files, v.Blob)
+	}
+	if !protocol.LeaderDecisions.In(s.Speaks()) {
+		leaveDecisionToApply(cmd)
 	}
 	return rs.ProposeAsLeader(ctx, &choirv1.Command{Weights: rs.Weights(ctx, files...),
 		Body: &choirv1.Command_PublishRelease{PublishRelease: cmd}})
+}
+
+// describeVariants returns the names and sizes of a model's stored variants.
+func (rs *Rounds) describeVariants(
+	ctx context.Context, p *ParsedJob, ids []state.Digest,
+) (variants []*choirv1.Variant, _ error) {
+	names := p.variants()
+	for i, id := range ids {
+		file, err := rs.blobs.Open(ctx, id)
+		if err != nil {
+			return nil, abandonf("cannot load variant %s: %v", names[i], err)
+		}
+		file.Close()
+		variants = append(variants, &choirv1.Variant{Name: names[i], Blob: id[:], Bytes: uint64(file.Size())})
+	}
+	return variants, nil
+}
+
+// leaveDecisionToApply converts a command to protocol 7, which a federation speaks until all its
+// coordinators are upgraded. The leader then says only whether the model is held.
+func leaveDecisionToApply(cmd *choirv1.PublishRelease) {
+	if releasegate.Outcome(cmd.Gate.Outcome) != releasegate.Held {
+		cmd.Gate = &choirv1.GateDecision{Newest: cmd.Gate.Newest}
+	}
+	cmd.Gate.Outcome = ""
+	evaluations := []*choirv1.EvaluationSum{cmd.Served}
+	for _, v := range cmd.Variants {
+		v.Published = false
+		v.Reason = ""
+		evaluations = append(evaluations, v.Evaluation)
+	}
+	for _, e := range evaluations {
+		if e != nil {
+			e.Values = nil
+			e.AucMillionths = 0
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -99,6 +100,37 @@ func TestEvaluationDecidesTheRelease(t *testing.T) {
 			t.Errorf("the job is %s and published %v, want %v", l.job().State, got, want)
 		}
 	})
+}
+
+// A rolling upgrade may adopt protocol 8 between any two commands of a job, or only after the job.
+func TestTheReleaseIsTheSameAtEachStepOfAnUpgrade(t *testing.T) {
+	for _, adopts := range []string{"in the evaluation round", "after it", "never"} {
+		t.Run(adopts, func(t *testing.T) {
+			withLeaderUnder(t, protocol.V7, "a b", func(t *testing.T, l *testLeader) {
+				r := l.trainForRelease(func(spec *choirv1.JobSpec) { spec.Protocol = protocol.V7 })
+				if adopts == "in the evaluation round" {
+					l.adopt(protocol.V8)
+				}
+				u := l.update(r, 2, 0)
+				for i, name := range jobspec.Variants(l.job().MustSpec()) {
+					u.Evaluations[i] = evaluation(name != "int8")
+				}
+				l.diesAfter("CloseRound")
+				l.send(r, "a b", u)
+				l.newCommands()
+				l.stop()
+				l.start()
+				if adopts == "after it" {
+					l.adopt(protocol.V8)
+				}
+				l.lead()
+				l.newCommands()
+				if got := strings.Join(l.released(), " "); got != "float32 student student-int8" {
+					t.Errorf("the job is %s and published %s", l.job().State, got)
+				}
+			})
+		})
+	}
 }
 
 // An evaluation by a single node would make that node's metrics public, so it is kept out of the

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -144,7 +145,13 @@ func (rs *Rounds) close(
 		// With fewer nodes, it would reveal too much about each of them.
 		cmd.CutPpm = sum.CutMillionths()
 	}
-	return rs.ProposeAsLeader(ctx,
-		&choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: cmd},
-			Weights: rs.Weights(ctx, cmd.Model)})
+	command := &choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: cmd},
+		Weights: rs.Weights(ctx, cmd.Model)}
+	// Apply decides for a round that opened before all coordinators were upgraded.
+	if protocol.LeaderDecisions.In(r.Protocol) {
+		if err := rs.addDecision(ctx, r, command); err != nil {
+			return err
+		}
+	}
+	return rs.ProposeAsLeader(ctx, command)
 }

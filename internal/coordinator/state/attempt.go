@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"choir.example/internal/job/tally"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -54,8 +55,11 @@ type Round struct {
 	Sum        Digest
 	Next       Digest // blob of the model that the round produced
 	Evaluation []Evaluation
-	// Estimates has an element for each of Evaluation, or none; see Job.Deciding.
+	// Estimates has an element for each of Evaluation, or none; see Job.Scores.
 	Estimates []Estimate `json:",omitempty"`
+	// Stop says why the leader made this the last training round of its run. It is nil for other
+	// rounds, and before protocol 8.
+	Stop *reasons.Reason `json:",omitempty"`
 	// Epochs identifies the encryption keys for this round's updates. It maps each coordinator's
 	// name to the number of its epoch key. It is cleared when the round ends.
 	Epochs map[string]uint64 `json:",omitempty"`

@@ -2,12 +2,8 @@ package state
 
 import (
 	"fmt"
-	"math/big"
-	"slices"
 
-	"choir.example/internal/eval"
 	"choir.example/internal/eval/baseline"
-	"choir.example/internal/eval/difference"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/eval/review"
 	"choir.example/model/task"
@@ -58,85 +54,20 @@ func (j *Job) readEstimates(r *Round, messages []*choirv1.Estimate) (all []Estim
 	return all, nil
 }
 
-// Deciding returns the results by which the job decides, for each model that a closed round has
-// evaluated. They must not be shown if Evaluation.IsEstimate is true.
-func (j *Job) Deciding(r *Round) []Evaluation {
-	if !j.Declared().Differences || r.Masks == nil {
-		return r.Evaluation
-	}
-	all := make([]Evaluation, len(r.Evaluation))
-	for i, e := range r.Estimates {
-		all[i] = e.evaluation(j.task())
-	}
-	return all
-}
+// decidesByEstimates reports whether r.Estimates, and not r.Evaluation, decide about the round's
+// models.
+func (j *Job) decidesByEstimates(r *Round) bool { return j.Declared().Differences && r.Masks != nil }
 
-// shownEvaluations returns the evaluations that a release stores for its variants, given those that
-// decided.
-func (j *Job) shownEvaluations(
-	spec *choirv1.JobSpec, variants []*choirv1.Variant, deciding []Evaluation,
-) (shown []Evaluation) {
-	if !j.Declared().Differences || !j.Declared().NodesEvaluate {
-		return deciding
-	}
-	r := j.Closed(spec.Rounds + 1)
-	for _, v := range variants {
-		shown = append(shown, r.Evaluation[slices.Index(r.Candidates, Digest(v.Blob))])
-	}
-	return shown
-}
-
-// IsEstimate reports whether only the evaluation's differences from others of its round are
-// accurate.
-func (e Evaluation) IsEstimate() bool { return e.estimate }
-
-// evaluation returns an evaluation that has the estimate's primary metric, loss and sample size.
-func (e Estimate) evaluation(labelTask task.Task) Evaluation {
-	// With at most this many rows, the total loss fits an int64.
-	rows := min(e.Rows, 1<<22)
-	out := Evaluation{Nodes: e.Nodes, Examples: rows, Loss: e.Loss * eval.LossUnit / 1e6 * rows,
-		Distance: e.Distance, Baseline: e.Baseline, estimate: true}
-	if rows == 0 {
-		return out
-	}
-	if e.RareRows > 0 {
-		rare := max(e.RareRows*rows/e.Rows, 1)
-		out.Positives = []int64{rare}
-		out.Negatives = []int64{rows - rare}
-	}
-	for i, f := range labelTask.Figures() {
-		switch {
-		case i == 0:
-			out.Values = append(out.Values, e.Metric)
-		case f.Key == "loss":
-			out.Values = append(out.Values, e.Loss)
-		default:
-			out.Values = append(out.Values, task.Unknown)
-		}
-	}
-	return out
-}
-
-// within is task.Task.Within for evaluations, which may be estimates.
-func within(labelTask task.Task, reference, variant Evaluation, ppm int64) bool {
-	if !reference.estimate {
-		return labelTask.Within(new(reference.counts()), new(variant.counts()), ppm)
-	}
-	before, after := reference.primaryMetric(labelTask), variant.primaryMetric(labelTask)
+// evaluatingNodes returns the number of nodes whose results decide about model i of a closed round.
+// It is 0 if too few nodes had validation rows.
+func (j *Job) evaluatingNodes(r *Round, i int) int64 {
 	switch {
-	case before == task.Unknown || after == task.Unknown:
-		return false
-	case labelTask.Figures()[0].Lower:
-		limit := new(big.Int).Mul(big.NewInt(before), big.NewInt(1e6+ppm))
-		return big.NewInt(after*1e6).Cmp(limit) <= 0
+	case !j.decidesByEstimates(r):
+		return r.Evaluation[i].Nodes
+	case len(r.Estimates) == 0:
+		return 0
 	}
-	return before-after <= ppm
-}
-
-// gap says how the primary metric of an estimate compares with another's.
-func gap(labelTask task.Task, e, other Evaluation) string {
-	return difference.Gap(labelTask.Figures()[0], e.primaryMetric(labelTask),
-		other.primaryMetric(labelTask))
+	return r.Estimates[i].Nodes
 }
 
 // RequiredSets returns the fixed sets that take part in the job's decisions only if they are

@@ -46,7 +46,7 @@ type Evaluation struct {
 	// decides nothing with it.
 	Baseline baseline.Metrics `json:",omitzero"`
 
-	estimate bool // see IsEstimate; such an evaluation is never stored
+	estimate bool // see Estimate.legacyEvaluation; such an evaluation is never stored
 }
 
 // counts converts e to a model.Evaluation, from which package task computes metrics.
@@ -94,26 +94,8 @@ func (e *Evaluation) Shown(labelTask task.Task) []int64 {
 func (e *Evaluation) IsFromTrainers(labelTask task.Task) bool {
 	values := e.Figures(labelTask)
 	isKnown := func(value int64) bool { return value != task.Unknown }
-	return len(values) > 2 && !e.estimate && labelTask.Figures()[0].Key == "accuracy" &&
+	return len(values) > 2 && labelTask.Figures()[0].Key == "accuracy" &&
 		!slices.ContainsFunc(values[1:len(values)-1], isKnown)
-}
-
-// primaryMetric returns the metric that the quality gates check; see task.Primary.
-func (e *Evaluation) primaryMetric(labelTask task.Task) int64 {
-	if values := e.Figures(labelTask); len(values) > 0 {
-		return values[task.Primary(labelTask, values)]
-	}
-	return task.Unknown
-}
-
-// lacksMetrics reports whether trainers evaluated examples, but gave neither an accuracy nor a loss.
-func (e *Evaluation) lacksMetrics(labelTask task.Task) bool {
-	return task.LacksLoss(labelTask, e.Figures(labelTask)) && e.primaryMetric(labelTask) == task.Unknown
-}
-
-// Better reports whether e has better metrics than the other evaluation.
-func (e Evaluation) Better(labelTask task.Task, than Evaluation) bool {
-	return task.Better(labelTask, e.Figures(labelTask), than.Figures(labelTask))
 }
 
 // dropHistograms clears the fields Positives, Negatives and Sums, which are by far the largest.
@@ -121,12 +103,13 @@ func (e *Evaluation) dropHistograms() { e.Positives, e.Negatives, e.Sums = nil, 
 
 // readEvaluation validates the summed evaluation in a Raft command and converts it to an
 // Evaluation. It rejects a sum over fewer nodes than the minimum cohort. `updates` is the number of
-// updates in the round, or 0 for an evaluation on public rows.
+// updates in the round, or 0 for an evaluation on public rows. `version` is the protocol version
+// under which the leader wrote the evaluation.
 //
 // Commands from older versions of choir do not record how many nodes had examples. For these
 // commands, Evaluation.Nodes is set to the number of updates.
 func (t *transition) readEvaluation(
-	labelTask task.Task, s *choirv1.EvaluationSum, updates, minimum uint32,
+	labelTask task.Task, s *choirv1.EvaluationSum, updates, minimum, version uint32,
 ) (e Evaluation, err error) {
 	limit := int64(s.Nodes) * fedavg.MaxExamples
 	if s.Updates > 0 {
@@ -160,11 +143,15 @@ func (t *transition) readEvaluation(
 			"invalid for %d examples",
 			ErrFormat,
 			e.Distance, e.Examples)
-	case s.AucMillionths != 0 || len(s.Figures) > 0:
-		return e, fmt.Errorf("%w: an evaluation must not include an AUC or other metrics; they are "+
-			"computed from its histograms and sums", ErrFormat)
 	}
-	t.addMetrics(labelTask, &e)
+	if protocol.LeaderDecisions.In(version) {
+		err = e.readMetrics(labelTask, s)
+	} else {
+		err = t.legacyMetrics(labelTask, &e, s)
+	}
+	if err != nil {
+		return e, err
+	}
 	// A sum over only some of the examples must not reach the audit log or an operator.
 	if task.LacksLoss(labelTask, e.Values) {
 		e.Loss = 0
@@ -174,6 +161,23 @@ func (t *transition) readEvaluation(
 	}
 	e.Reported, err = readTrainerMetrics(s.Reported)
 	return e, err
+}
+
+// readMetrics takes the metrics that the leader has computed from an evaluation's sums.
+func (e *Evaluation) readMetrics(labelTask task.Task, s *choirv1.EvaluationSum) error {
+	want := 0
+	maxAUC := int64(0)
+	if s.Examples > 0 {
+		want = len(labelTask.Figures())
+		maxAUC = 1e6
+	}
+	if len(s.Values) != want || len(s.Figures) > 0 || s.AucMillionths < 0 || s.AucMillionths > maxAUC {
+		return fmt.Errorf("%w: an evaluation of %d examples needs %d metrics, and an AUC of at most %d "+
+			"millionths", ErrFormat, s.Examples, want, maxAUC)
+	}
+	e.Values = s.Values
+	e.AUC = s.AucMillionths
+	return nil
 }
 
 // readTrainerMetrics validates and converts the metrics of external trainers, which must be sorted
@@ -214,24 +218,4 @@ func checkNodes(s *choirv1.EvaluationSum, updates, minimum uint32) error {
 		return fmt.Errorf("%w: the evaluation has histograms but covers no nodes", ErrFormat)
 	}
 	return nil
-}
-
-// addMetrics computes an evaluation's metrics from its sums. Under protocol version 1, the only
-// metric is the AUC, which is set to 0.5 if all examples were of the same class.
-func (t *transition) addMetrics(labelTask task.Task, e *Evaluation) {
-	counts := e.counts()
-	if !protocol.AllLabelKinds.In(t.Speaks()) {
-		if labelTask.Figures()[0].Key == "auc" {
-			e.AUC = counts.AUCMillionths()
-		}
-		return
-	}
-	if !isZero(e.Positives) && !isZero(e.Negatives) {
-		e.AUC = counts.AUCMillionths()
-	}
-	e.Values = task.Values(labelTask, &counts)
-}
-
-func isZero(counts []int64) bool {
-	return !slices.ContainsFunc(counts, func(n int64) bool { return n != 0 })
 }

@@ -4,15 +4,12 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/reasons"
-	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Every model of a job or a push faces the release gate. The leader decides (see package
-// releasegate), and Apply checks only that no other release has appeared since. A held model
+// Every model of a job or a push faces the release gate; see package releasegate. A held model
 // becomes a release that no node receives, and that an operator can publish under a new version.
 
 // Hold describes a held release.
@@ -38,20 +35,6 @@ func (t *transition) openRival(j *Job, r *Round, c *choirv1.OpenRound) error {
 	return nil
 }
 
-// readHold returns the hold that the leader has decided on, or nil.
-func (t *transition) readHold(model string, c *choirv1.GateDecision) (*Hold, error) {
-	if c == nil {
-		return nil, nil
-	}
-	if newest, _ := t.Newest(model); newest.Version != c.Newest {
-		return nil, fmt.Errorf("compare with release %d of %s: %w", c.Newest, model, ErrStale)
-	}
-	if c.Reason == "" {
-		return nil, nil
-	}
-	return &Hold{Why: reasonpb.Of(c)}, checkReason(c)
-}
-
 // hold withholds the variants that have passed their quality gates.
 func (r *Release) hold(h *Hold) {
 	r.Hold = h
@@ -75,7 +58,8 @@ func (r Release) WhyHeld() *reasons.Reason {
 	if r.Hold == nil {
 		return nil
 	}
-	return releasegate.Explain(r.Model, r.Version, r.Hold.Why)
+	fix := reasons.New(reasons.FixRelease, r.Version, r.Model)
+	return reasons.New(reasons.ReleaseHeld, r.Version, r.Hold.Why, fix)
 }
 
 // HeldRelease returns the release of the job's last run if it is still held and has its files.

@@ -388,6 +388,20 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.SubmitJob.keys": protocol.JobKeys,
 
 	"choir.v1.ApproveCoordinator.address": protocol.JoinAddresses,
+
+	"choir.v1.EvaluationSum.values":    protocol.LeaderDecisions,
+	"choir.v1.GateDecision.outcome":    protocol.LeaderDecisions,
+	"choir.v1.CloseRound.decision":     protocol.LeaderDecisions,
+	"choir.v1.TrainingDecision.best":   protocol.LeaderDecisions,
+	"choir.v1.TrainingDecision.worse":  protocol.LeaderDecisions,
+	"choir.v1.TrainingDecision.point":  protocol.LeaderDecisions,
+	"choir.v1.TrainingDecision.reason": protocol.LeaderDecisions,
+	"choir.v1.TrainingDecision.cause":  protocol.LeaderDecisions,
+	"choir.v1.TrainingPoint.nodes":     protocol.LeaderDecisions,
+	"choir.v1.TrainingPoint.rows":      protocol.LeaderDecisions,
+	"choir.v1.TrainingPoint.rare_rows": protocol.LeaderDecisions,
+	"choir.v1.TrainingPoint.values":    protocol.LeaderDecisions,
+	"choir.v1.TrainingPoint.loss":      protocol.LeaderDecisions,
 }
 
 // Needs returns the oldest protocol version that supports all fields of a command. The command must

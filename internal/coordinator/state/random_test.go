@@ -371,7 +371,7 @@ func (l *life) publish(j *state.Job, spec *choirv1.JobSpec) *choirv1.Command {
 	}
 	c.Variants = []*choirv1.Variant{{Name: state.VariantFloat32, Blob: j.Model[:], Bytes: 9},
 		{Name: state.VariantInt8, Blob: l.fresh(), Bytes: 3}}
-	if w, _, ok := j.Winner(spec); ok {
+	if w, ok := j.LegacyWinner(spec); ok {
 		c.Round, c.Evaluation = w.Round, j.Closed(spec.Rounds+1).Key(j.Name)
 		// A corrupted OpenRound may have named only one variant.
 		c.Variants = c.Variants[:min(2, len(w.Variants))]

@@ -20,6 +20,9 @@ type recurring struct {
 	plan   string // plan of the next runs
 	review string // review of the new model in the next runs; empty for none
 	good   int    // number of good examples of the new model; the served model has 20
+	// metrics and decision are what a leader adds from protocol 8 on to each evaluation, and to the
+	// command that closes a training round.
+	metrics, decision string
 }
 
 func newRecurring(t *testing.T, protocol int, settings string) *recurring {
@@ -101,6 +104,12 @@ func (d *recurring) begin(available string) *state.Round {
 // train runs the next round. Each evaluation has 100 rows.
 func (d *recurring) train(available string) {
 	d.Helper()
+	d.tell(`close_round { KEY sum: @sum %s }`, d.collect(available))
+}
+
+// collect runs the next round up to its charge, and returns the results with which it would close.
+func (d *recurring) collect(available string) string {
+	d.Helper()
 	r := d.begin(available)
 	nodes, measuring := r.Cohort[:r.Goal], 0
 	for _, node := range nodes {
@@ -115,19 +124,19 @@ func (d *recurring) train(available string) {
 		if measuring == 0 {
 			return fmt.Sprintf("evaluations { updates: %d } ", len(nodes))
 		}
-		return fmt.Sprintf("evaluations { updates: %d $eval(%d; 700×%d 200×%d; 300×60) } ", len(nodes),
-			measuring, good, 40-good)
+		return fmt.Sprintf("evaluations { updates: %d $eval(%d; 700×%d 200×%d; 300×60) %s } ",
+			len(nodes), measuring, good, 40-good, d.metrics)
 	}
 	results := evaluation(d.good)
 	switch {
 	case r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		results = "model: @model-0 statistics: @statistics"
 	case r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN:
-		results += fmt.Sprintf("model: @model-%d", r.Number)
+		results += fmt.Sprintf("model: @model-%d %s", r.Number, d.decision)
 	case len(r.Candidates) > 1:
 		results += evaluation(20) + d.review
 	}
-	d.tell(`close_round { KEY sum: @sum %s }`, results)
+	return results
 }
 
 // run performs a whole run with the available nodes. It checks the outcome, and that the reason

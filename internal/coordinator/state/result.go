@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -37,8 +38,8 @@ func (j *Job) Notes() []advice.Text {
 	}
 	notes := j.voidNotes()
 	labelTask := j.task()
-	curve := j.curve(labelTask)
-	trend, evidence := stopping.TrendOf(labelTask, j.stopRule(spec).Pools(curve))
+	_, curve := j.Curve()
+	trend, evidence := stopping.TrendOf(labelTask, j.StopRule(spec).Pools(curve))
 	if j.Declared().Differences { // the curve's levels are rough
 		evidence = map[stopping.Trend]string{stopping.Improving: "the validation loss was still falling",
 			stopping.Diverging: "the validation loss has risen far above its lowest value"}[trend]
@@ -50,21 +51,19 @@ func (j *Job) Notes() []advice.Text {
 	longer := advice.New("train on with ",
 		advice.Choir("job continue JOB --rounds N", j.Name, max(len(curve)+1, 10)))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
+	last := j.Closed(j.Early)
+	plateaued := j.Early > 0 && last != nil && j.plateauedIn(spec, last)
 	switch {
-	case early && j.Declared().Devices:
-		notes = append(notes, advice.New(fmt.Sprintf("training stopped after round %d because the model did not "+
-			"improve over the last %d validation rows", j.Early, uint64(spec.Patience)*stopping.PoolRows)))
-	case early && j.hasPlateaued(spec):
-		notes = append(notes, advice.New(fmt.Sprintf(
-			"training stopped after round %d because the last %d rounds did not improve the model",
-			j.Early, spec.Patience)))
+	case early && plateaued:
+		why := cmp.Or(last.Stop, j.StopRule(spec).WhyEnded(j.Early))
+		notes = append(notes, why.Advice())
 	case early:
 		notes = append(notes, advice.New(fmt.Sprintf(
 			"training stopped after round %d because too few nodes have budget_rounds left", j.Early)))
 		longer = advice.New("submit a new job that has a higher budget_rounds and the setting start: ",
 			spec.Model)
 	}
-	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.hasPlateaued(spec)) ||
+	if trend == stopping.Improving && (j.Wakes > 0 || plateaued) ||
 		trend == stopping.Unmeasured && !stops || trend == stopping.Settled {
 		return notes
 	}

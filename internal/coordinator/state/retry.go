@@ -52,6 +52,16 @@ type Ending struct {
 	Interrupted, Resumes bool `json:",omitempty"`
 }
 
+// tracksRunOutcomes reports whether the current protocol version records how each run ended
+// (Job.Ending) and which nodes have evaluated each model (State.Backers).
+func (s *State) tracksRunOutcomes() bool { return protocol.RunOutcomes.In(s.Speaks()) }
+
+// notReleased returns a message that says that a run's model was not released, for the given
+// reason.
+func notReleased(why *reasons.Reason) *reasons.Reason {
+	return reasons.New(reasons.NotReleased, why)
+}
+
 // maxFirstRetryDelay is the maximum delay before the first retry.
 const maxFirstRetryDelay = time.Minute
 
@@ -78,10 +88,11 @@ func (s *State) outcomeOf(j *Job, r Release) string {
 // finishRun records the outcome of a run that completed all its rounds, and schedules the job's
 // next run.
 func (t *transition) finishRun(
-	j *Job, spec *choirv1.JobSpec, now int64, outcome string, reason *reasons.Reason,
+	j *Job, spec *choirv1.JobSpec, c *choirv1.PublishRelease, outcome string, reason *reasons.Reason,
 ) {
+	now := c.TimeMs
 	if outcome != RunHeld {
-		t.endRun(j, spec, now, reason)
+		t.endRun(j, spec, c, reason)
 		if t.tracksRunOutcomes() {
 			j.Ending = Ending{Outcome: outcome, Time: now, Owed: j.Wakes}
 		}

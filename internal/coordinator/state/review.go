@@ -75,30 +75,16 @@ func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound
 	return nil
 }
 
-// WinnerPlace returns the index in Review.Models of the model that is proposed for release
-// ([Job.Winner]). `againstServed` is true if the last element of Review.Models is the served model.
-// `ok` is true only if the run's evaluation round has closed and included a review.
-func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool) {
-	w, _, ok := j.Winner(spec)
-	if !ok || j.Review == nil {
-		return 0, false, false
-	}
+// Comparison returns the nodes' row-by-row comparison of one of the job's contenders with the served
+// model. Its Nodes field is 0 if there was none.
+func (j *Job) Comparison(spec *choirv1.JobSpec, c Contender) review.Model {
 	r := j.Closed(spec.Rounds + 1)
-	at = slices.Index(r.Reviewed, uint32(slices.Index(r.Candidates, w.Variants[0])))
-	return max(at, 0), r.AgainstServed, at >= 0 && len(r.Reviewed) == len(j.Review.Models)
-}
-
-// WinnerReview returns the results of the nodes' row-by-row comparison for the model that is
-// proposed for release ([Job.Winner]). It returns false if there was no such comparison. The
-// result's Nodes field is 0 if there was no served model to compare with.
-func (j *Job) WinnerReview(spec *choirv1.JobSpec) (review.Model, bool) {
-	if w, _, ok := j.Winner(spec); ok && w.Evaluations[0].estimate {
-		r := j.Closed(spec.Rounds + 1)
-		return r.Estimates[slices.Index(r.Candidates, w.Variants[0])].Comparison, true
+	if j.decidesByEstimates(r) && len(r.Estimates) > 0 {
+		return r.Estimates[c.First].Comparison
 	}
-	at, _, ok := j.WinnerPlace(spec)
-	if !ok || j.Declared().Differences {
-		return review.Model{}, false
+	at := slices.Index(r.Reviewed, uint32(c.First))
+	if j.Declared().Differences || j.Review == nil || at < 0 || len(r.Reviewed) != len(j.Review.Models) {
+		return review.Model{}
 	}
-	return j.Review.Models[at], true
+	return j.Review.Models[at]
 }

@@ -168,8 +168,13 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if wantStatistics {
 		j.Statistics = statistics
 	}
+	if err := j.recordTraining(spec, r, c); err != nil {
+		return err
+	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-		j.compareRound(spec, r, c.Sets)
+		if !protocol.LeaderDecisions.In(r.Protocol) {
+			j.legacyCompareRound(spec, r, c.Sets)
+		}
 		j.Trained, j.Strategy = r.Number, strategy
 	}
 	t.record(closedRecord(j, r, statistics, strategy))
@@ -254,7 +259,8 @@ func (t *transition) evaluations(
 			return nil, fmt.Errorf("%w: the job's privacy protection does not allow evaluations by nodes",
 				ErrFormat)
 		}
-		if out[i], err = t.readEvaluation(labelTask, s, updates, spec.MinimumCohort); err != nil {
+		out[i], err = t.readEvaluation(labelTask, s, updates, spec.MinimumCohort, r.Protocol)
+		if err != nil {
 			return nil, err
 		}
 	}

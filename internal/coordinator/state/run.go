@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
@@ -220,18 +221,23 @@ func (j *Job) firstRound() uint64 {
 
 // endRun makes a job idle after its model was evaluated, and records the result for planning later
 // runs. `why` is the reason that the model was not released, or nil if it was released.
-func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reasons.Reason) {
-	t.beginRest(j, spec, now, why)
+func (t *transition) endRun(
+	j *Job, spec *choirv1.JobSpec, c *choirv1.PublishRelease, why *reasons.Reason,
+) {
+	t.beginRest(j, spec, c.TimeMs, why)
 	if !t.RunsByPlan(j) {
 		return
 	}
 	r := &j.Runs
 	served, _ := t.Baseline(spec)
-	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: now,
+	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: c.TimeMs,
 		Estimated: j.Declared().Differences}
-	run.Winner, run.Served, _ = j.WinnerPlace(spec)
-	// The losses of a model that the job does not continue say nothing about the job's rows.
-	run.Served = run.Served && !j.Closed(spec.Rounds+1).HasRival
+	if w, ok := t.winner(j, spec, c.Round); ok && j.Review != nil {
+		evaluation := j.Closed(spec.Rounds + 1)
+		run.Winner = max(slices.Index(evaluation.Reviewed, uint32(w.First)), 0)
+		// The losses of a model that the job does not continue say nothing about the job's rows.
+		run.Served = evaluation.AgainstServed && !evaluation.HasRival
+	}
 	r.End(j.Plan, run)
 	r.MayTry = r.Trials < audit.MaxTrials && (run.Released || t.whySuperseded(j, spec) == nil)
 }

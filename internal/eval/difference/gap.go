@@ -8,7 +8,6 @@ import (
 
 // Gap says how an estimate of a metric compares with another, as in "0.0125 lower". Both are in
 // millionths. An error is compared in percent, and only roughly, because its level is not known.
-// Apply stores the text, so it must not be reworded.
 func Gap(metric task.Figure, value, other int64) string {
 	direction := "higher"
 	gap := value - other

@@ -10,9 +10,6 @@
 // The first check alone is not enough for a classifier. Its metric depends only on the ranking of
 // rows or on the top class, but nodes serve probabilities. docs/reference/gates.md explains the
 // factors 5 and 10.
-//
-// Coordinators repeat these decisions when they replay the Raft log, so the result of Violation for
-// given arguments must never change.
 package gate
 
 import (
@@ -59,24 +56,30 @@ const (
 // Violation describes the limit that the named variant violates, or returns "" if there is none. It
 // checks agreement and cross entropy, but not the task's metric. distance is the result of
 // Distance.Millionths; if it is 0, agreement is not checked.
-//
-// The returned text is stored in the replicated state and must not be reworded.
 func Violation(
 	labelTask task.Task, name string, full, variant *model.Evaluation, distance uint32, gate int64,
 ) string {
-	if why := Disagreement(name, distance, gate); why != "" || gate >= million {
+	if why := Disagreement(name, distance, gate); why != "" {
 		return why
 	}
-	if !hasCrossEntropy(labelTask) || full.Examples == 0 || variant.Examples == 0 {
+	if full.Examples == 0 || variant.Examples == 0 {
 		return ""
 	}
-	variantLoss, fullLoss := meanLoss(variant), meanLoss(full)
+	return ExcessLoss(labelTask, meanLoss(full), meanLoss(variant), variant.Examples, gate)
+}
+
+// ExcessLoss is the part of Violation that checks cross entropy. The losses are means over at least
+// one row, in nats.
+func ExcessLoss(labelTask task.Task, fullLoss, variantLoss *big.Rat, rows, gate int64) string {
+	if gate >= million || !hasCrossEntropy(labelTask) {
+		return ""
+	}
 	limit := big.NewRat(minReferenceLoss, million)
 	if fullLoss.Cmp(limit) > 0 {
 		limit.Set(fullLoss)
 	}
 	limit.Mul(limit, big.NewRat(lossFactor*gate, million))
-	limit.Add(limit.Add(limit, fullLoss), big.NewRat(lossAllowance, variant.Examples))
+	limit.Add(limit.Add(limit, fullLoss), big.NewRat(lossAllowance, rows))
 	if variantLoss.Cmp(limit) <= 0 {
 		return ""
 	}
@@ -95,8 +98,8 @@ func Disagreement(name string, distance uint32, gate int64) string {
 	if int64(distance) <= limit {
 		return ""
 	}
-	return fmt.Sprintf("agreement %s; the gate wants %s", decimal(million-int64(distance)),
-		decimal(million-limit))
+	return fmt.Sprintf("agreement %s; the gate wants %s", Decimal(million-int64(distance)),
+		Decimal(million-limit))
 }
 
 // hasCrossEntropy reports whether the quality gate should check the cross entropy for this task. It
@@ -111,9 +114,9 @@ func meanLoss(e *model.Evaluation) *big.Rat {
 	return mean.Quo(mean, big.NewRat(eval.LossUnit, 1))
 }
 
-// decimal formats a value in millionths as a decimal number, truncated to four decimal places.
-func decimal(millionths int64) string {
-	return fmt.Sprintf("%d.%04d", millionths/million, millionths%million/100)
+// Decimal formats a value in millionths as a decimal number, truncated to four decimal places.
+func Decimal(millionths int64) string {
+	return fmt.Sprintf("%d.%04d", millionths/million, max(millionths%million, 0)/100)
 }
 
 // ValidDistance reports whether distance, in millionths, is within the valid range.

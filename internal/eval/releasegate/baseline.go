@@ -8,33 +8,34 @@ import (
 )
 
 // belowBaseline returns a reason if a model is clearly worse than its baseline, and otherwise nil.
-func belowBaseline(t task.Task, s Score) *reasons.Reason {
-	if s.Mixed {
+func (e Evidence) belowBaseline() *reasons.Reason {
+	s := e.own()
+	if e.IsMixed {
 		return nil
 	}
-	if s.Log != nil {
-		return belowBasketBaseline(s)
+	if e.Log != nil {
+		return belowBasketBaseline(e.Log, s)
 	}
-	own, base, why := s.Baseline.Compare(t, s.Values, s.Examples)
+	own, base, why := s.Baseline.Compare(e.Task, s.Values, s.Rows)
 	if !why.Is(reasons.BelowBaseline) {
 		return nil
 	}
-	name := s.Baseline.Name(t.Figures()[0].Key)
+	name := s.Baseline.Name(e.Task.Figures()[0].Key)
 	if s.IsEstimate {
-		return trailsWithinNodes(name, task.Figure{Title: own.Title, Lower: own.Lower}, own.Millionths,
+		return e.trailsWithinNodes(name, task.Figure{Title: own.Title, Lower: own.Lower}, own.Millionths,
 			base.Millionths)
 	}
 	return worseThan(name, own.Title, float64(own.Millionths)/1e6, float64(base.Millionths)/1e6)
 }
 
 // belowBasketBaseline names the first slice on which a recommender is clearly behind.
-func belowBasketBaseline(s Score) *reasons.Reason {
-	leads := scorecard.SliceLeads(s.Examples, s.Sums)
+func belowBasketBaseline(log *scorecard.Log, s Score) *reasons.Reason {
+	leads := scorecard.SliceLeads(s.Rows, s.Sums.Sums)
 	if !leads.Decide().Worse {
 		return nil
 	}
 	behind := leads.First(scorecard.Behind)
-	metric := s.Log.Figures[0].Title
+	metric := log.Figures[0].Title
 	if leads[0].Lead != scorecard.Behind {
 		metric += " on " + behind.Slice.Phrase
 	}

@@ -10,7 +10,7 @@ import (
 // differ more by their rows than by their models. A rule with Pooled set therefore treats a pool of
 // consecutive rounds as one round.
 
-// PoolRows is the number of validation rows that completes a pool. Replaying a log depends on it.
+// PoolRows is the number of validation rows that completes a pool.
 const PoolRows = 1000
 
 // Pools returns the points that the rule compares. Without Pooled, these are the curve's own.

@@ -7,13 +7,14 @@
 //	}
 //	done := rule.Ends(labelTask, curve, worse)
 //
-// Coordinators call the methods of Rule when they replay the Raft log. These methods therefore
-// use integer arithmetic, and their results for given points must never change.
+// The leader applies the rule, and the Raft log records its decisions, so the rule may change between
+// versions. It uses integer arithmetic, so that a job and an experiment agree on every processor.
 package stopping
 
 import (
 	"math/big"
 
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -25,9 +26,6 @@ type Rule struct {
 	// millionths. A value of 0 means that any gain in the primary metric counts and the loss is
 	// ignored. In that case, training ends when Patience rounds have passed since the best round.
 	MinGain uint32
-	// TrustsAnyAUC makes Better compare AUCs even if both may be due to chance. Rounds before
-	// protocol 5 did so.
-	TrustsAnyAUC bool
 	// LossFirst is set for trees with tail thresholds. They rank a tail first after a few rounds, so
 	// the AUC cannot show how its probability improves in the following rounds; see Better.
 	LossFirst bool
@@ -86,7 +84,7 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 		n = a.Rarest
 	}
 	first, loss := metricsOf(labelTask)
-	if first.known(a) && first.known(b) && (r.TrustsAnyAUC || !a.nearChance() || !b.nearChance()) {
+	if first.known(a) && first.known(b) && (!a.nearChance() || !b.nearChance()) {
 		x, y := first.signed(a), first.signed(b)
 		if abs(x-y) > max(abs(x), abs(y))/n {
 			return x > y
@@ -114,6 +112,14 @@ func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 	curve = r.Pools(curve)
 	return r.Patience > 0 &&
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
+}
+
+// WhyEnded says why Ends has stopped training after the given round.
+func (r Rule) WhyEnded(round uint64) *reasons.Reason {
+	if r.Pooled {
+		return reasons.New(reasons.NoGainOnRows, round, uint64(r.Patience)*PoolRows)
+	}
+	return reasons.New(reasons.NoGainInRounds, round, r.Patience)
 }
 
 // stalled reports whether training has stopped improving. This is the case if neither the primary

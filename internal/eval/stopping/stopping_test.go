@@ -145,8 +145,6 @@ func TestTheLossDecidesWhileAUCsMayBeLuck(t *testing.T) {
 		p.Rarest = positives
 		return p
 	}
-	earlier := usual
-	earlier.TrustsAnyAUC = true
 	// With 300 positives among 1,000 rows, the standard error is 0.02.
 	modest, lucky, good := with(300, .51, .61), with(300, .57, .65), with(300, .59, .65)
 	if !usual.Better(labelTask, modest, lucky) || usual.Better(labelTask, lucky, modest) {
@@ -155,8 +153,8 @@ func TestTheLossDecidesWhileAUCsMayBeLuck(t *testing.T) {
 	if !usual.Better(labelTask, good, modest) || usual.Better(labelTask, modest, good) {
 		t.Error("an AUC that is clearly above 0.5 lost")
 	}
-	if !earlier.Better(labelTask, lucky, modest) || !exact.Better(labelTask, lucky, modest) {
-		t.Error("the rules of earlier protocols changed")
+	if !exact.Better(labelTask, lucky, modest) {
+		t.Error("without min_gain, the loss decided")
 	}
 }
 

@@ -6542,7 +6542,10 @@ type EvaluationSum struct {
 	DistancePpm uint32 `protobuf:"varint,140,opt,name=distance_ppm,json=distancePpm,proto3" json:"distance_ppm,omitempty"`
 	// The baseline on the same rows. It is set only for the candidates of a release, and is absent if
 	// it is unknown.
-	Baseline      *BaselineMetrics `protobuf:"bytes,190,opt,name=baseline,proto3" json:"baseline,omitempty"`
+	Baseline *BaselineMetrics `protobuf:"bytes,190,opt,name=baseline,proto3" json:"baseline,omitempty"`
+	// The task's metrics in millionths, in the task's order. The leader sets them, and auc_millionths,
+	// in commands from protocol 8 on.
+	Values        []int64 `protobuf:"zigzag64,280,rep,packed,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6671,6 +6674,13 @@ func (x *EvaluationSum) GetDistancePpm() uint32 {
 func (x *EvaluationSum) GetBaseline() *BaselineMetrics {
 	if x != nil {
 		return x.Baseline
+	}
+	return nil
+}
+
+func (x *EvaluationSum) GetValues() []int64 {
+	if x != nil {
+		return x.Values
 	}
 	return nil
 }
@@ -16451,7 +16461,9 @@ type CloseRound struct {
 	SubtotalRows uint64 `protobuf:"varint,241,opt,name=subtotal_rows,json=subtotalRows,proto3" json:"subtotal_rows,omitempty"`
 	// In a job with JobSpec.differences, one for each evaluation. It is empty if too few nodes have
 	// validation rows.
-	Estimates     []*Estimate `protobuf:"bytes,260,rep,name=estimates,proto3" json:"estimates,omitempty"`
+	Estimates []*Estimate `protobuf:"bytes,260,rep,name=estimates,proto3" json:"estimates,omitempty"`
+	// Set in a training round that opened under protocol 8 or later, if the job compares its rounds.
+	Decision      *TrainingDecision `protobuf:"bytes,280,opt,name=decision,proto3" json:"decision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16605,6 +16617,169 @@ func (x *CloseRound) GetEstimates() []*Estimate {
 	return nil
 }
 
+func (x *CloseRound) GetDecision() *TrainingDecision {
+	if x != nil {
+		return x.Decision
+	}
+	return nil
+}
+
+// TrainingDecision is the leader's verdict on the model that a training round has evaluated, which is
+// that of the previous round. If neither best nor worse is set, the model could not be compared.
+type TrainingDecision struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Best  bool                   `protobuf:"varint,1,opt,name=best,proto3" json:"best,omitempty"`   // the model is the best of its run so far
+	Worse bool                   `protobuf:"varint,2,opt,name=worse,proto3" json:"worse,omitempty"` // the model is not better than the best one
+	// The figures by which the model is the best. They are absent if they come from an Estimate.
+	Point         *TrainingPoint `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`
+	Reason        string         `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // why training stops after this round; empty if it goes on
+	Cause         *Reason        `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrainingDecision) Reset() {
+	*x = TrainingDecision{}
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrainingDecision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrainingDecision) ProtoMessage() {}
+
+func (x *TrainingDecision) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrainingDecision.ProtoReflect.Descriptor instead.
+func (*TrainingDecision) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+}
+
+func (x *TrainingDecision) GetBest() bool {
+	if x != nil {
+		return x.Best
+	}
+	return false
+}
+
+func (x *TrainingDecision) GetWorse() bool {
+	if x != nil {
+		return x.Worse
+	}
+	return false
+}
+
+func (x *TrainingDecision) GetPoint() *TrainingPoint {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *TrainingDecision) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *TrainingDecision) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
+// TrainingPoint is a point of a learning curve. In a device job, it covers a pool of rounds.
+type TrainingPoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nodes         int64                  `protobuf:"varint,1,opt,name=nodes,proto3" json:"nodes,omitempty"`
+	Rows          int64                  `protobuf:"varint,2,opt,name=rows,proto3" json:"rows,omitempty"`
+	RareRows      int64                  `protobuf:"varint,3,opt,name=rare_rows,json=rareRows,proto3" json:"rare_rows,omitempty"` // rows of a boolean label's rarer class
+	Values        []int64                `protobuf:"zigzag64,4,rep,packed,name=values,proto3" json:"values,omitempty"`            // see EvaluationSum.values
+	Loss          int64                  `protobuf:"zigzag64,5,opt,name=loss,proto3" json:"loss,omitempty"`                       // the mean, in millionths
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrainingPoint) Reset() {
+	*x = TrainingPoint{}
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrainingPoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrainingPoint) ProtoMessage() {}
+
+func (x *TrainingPoint) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrainingPoint.ProtoReflect.Descriptor instead.
+func (*TrainingPoint) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+}
+
+func (x *TrainingPoint) GetNodes() int64 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
+func (x *TrainingPoint) GetRows() int64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *TrainingPoint) GetRareRows() int64 {
+	if x != nil {
+		return x.RareRows
+	}
+	return 0
+}
+
+func (x *TrainingPoint) GetValues() []int64 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *TrainingPoint) GetLoss() int64 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
+}
+
 // Estimate is a model's result within the nodes of a masked round, derived from their differences. The
 // differences between the estimates of one round are accurate. Their levels and row counts are rough.
 type Estimate struct {
@@ -16625,7 +16800,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16637,7 +16812,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16650,7 +16825,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *Estimate) GetNodes() uint64 {
@@ -16730,7 +16905,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16742,7 +16917,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16755,7 +16930,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -16811,7 +16986,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16823,7 +16998,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16836,7 +17011,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -16923,7 +17098,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16935,7 +17110,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16948,7 +17123,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -17021,19 +17196,22 @@ func (x *PublishRelease) GetGate() *GateDecision {
 	return nil
 }
 
-// GateDecision says whether a job's model is held instead of published.
+// GateDecision is the leader's decision on a job's model. From protocol 8 on, the leader also sets
+// the fields published and reason of each variant.
 type GateDecision struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Newest        uint64                 `protobuf:"varint,1,opt,name=newest,proto3" json:"newest,omitempty"` // version of the newest published release when the leader decided; 0 if none
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`  // why the model is held; empty if it is not
-	Cause         *Reason                `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Newest uint64                 `protobuf:"varint,1,opt,name=newest,proto3" json:"newest,omitempty"` // version of the newest published release when the leader decided; 0 if none
+	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`  // why the model is lost or held; empty if it is released
+	Cause  *Reason                `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	// released, lost or held. It is empty before protocol 8, where a reason means that the model is held.
+	Outcome       string `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GateDecision) Reset() {
 	*x = GateDecision{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17045,7 +17223,7 @@ func (x *GateDecision) String() string {
 func (*GateDecision) ProtoMessage() {}
 
 func (x *GateDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17058,7 +17236,7 @@ func (x *GateDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateDecision.ProtoReflect.Descriptor instead.
 func (*GateDecision) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *GateDecision) GetNewest() uint64 {
@@ -17082,6 +17260,13 @@ func (x *GateDecision) GetCause() *Reason {
 	return nil
 }
 
+func (x *GateDecision) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
 type RecordIncident struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -17095,7 +17280,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17107,7 +17292,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17120,7 +17305,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -17167,7 +17352,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17179,7 +17364,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17192,7 +17377,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -17211,7 +17396,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17223,7 +17408,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17236,7 +17421,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -17256,7 +17441,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17268,7 +17453,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17281,7 +17466,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -17307,7 +17492,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17319,7 +17504,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17332,7 +17517,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -17352,7 +17537,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17364,7 +17549,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17377,7 +17562,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -17397,7 +17582,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17409,7 +17594,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17422,7 +17607,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -17454,7 +17639,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17466,7 +17651,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17479,7 +17664,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -17546,7 +17731,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17558,7 +17743,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17571,7 +17756,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -17621,7 +17806,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17633,7 +17818,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17646,7 +17831,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -17675,7 +17860,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17687,7 +17872,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17700,7 +17885,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -17749,7 +17934,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17761,7 +17946,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17774,7 +17959,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -17875,7 +18060,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17887,7 +18072,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17900,7 +18085,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -17950,7 +18135,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17962,7 +18147,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17975,7 +18160,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -18013,7 +18198,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18025,7 +18210,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18038,7 +18223,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *EndJob) GetJob() string {
@@ -18104,7 +18289,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18116,7 +18301,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18129,7 +18314,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -18186,7 +18371,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18198,7 +18383,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18211,7 +18396,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -18246,7 +18431,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18258,7 +18443,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18271,7 +18456,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -18300,7 +18485,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18312,7 +18497,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18325,7 +18510,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -18363,7 +18548,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18375,7 +18560,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18388,7 +18573,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -18431,7 +18616,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18443,7 +18628,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18456,7 +18641,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -18487,7 +18672,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18499,7 +18684,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18512,7 +18697,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -18557,7 +18742,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18569,7 +18754,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18582,7 +18767,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *RollBack) GetModel() string {
@@ -18633,7 +18818,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18645,7 +18830,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18658,7 +18843,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -18700,7 +18885,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18712,7 +18897,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18725,7 +18910,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -18753,7 +18938,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18765,7 +18950,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18778,7 +18963,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -18802,7 +18987,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18814,7 +18999,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18827,7 +19012,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -18858,7 +19043,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18870,7 +19055,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18883,7 +19068,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -18918,7 +19103,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18930,7 +19115,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18943,7 +19128,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -18971,7 +19156,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18983,7 +19168,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18996,7 +19181,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -19021,7 +19206,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19033,7 +19218,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19046,7 +19231,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 type ListOrdersRequest struct {
@@ -19059,7 +19244,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19071,7 +19256,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19084,7 +19269,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -19112,7 +19297,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19124,7 +19309,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19137,7 +19322,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -19173,7 +19358,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19185,7 +19370,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19198,7 +19383,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *MovedNode) GetName() string {
@@ -19236,7 +19421,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19248,7 +19433,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19261,7 +19446,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -19314,7 +19499,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19326,7 +19511,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19339,7 +19524,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -19405,7 +19590,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19417,7 +19602,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19430,7 +19615,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -19474,7 +19659,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19486,7 +19671,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19499,7 +19684,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -19536,7 +19721,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19548,7 +19733,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19561,7 +19746,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -19609,7 +19794,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19621,7 +19806,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19634,7 +19819,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -19660,7 +19845,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19672,7 +19857,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19685,7 +19870,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -19707,7 +19892,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19719,7 +19904,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19732,7 +19917,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -19752,7 +19937,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19764,7 +19949,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19777,7 +19962,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -19803,7 +19988,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19815,7 +20000,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19828,7 +20013,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -19871,7 +20056,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19883,7 +20068,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19896,7 +20081,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -19932,7 +20117,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19944,7 +20129,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19957,7 +20142,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -20031,7 +20216,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20043,7 +20228,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20056,7 +20241,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -20135,7 +20320,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20147,7 +20332,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20160,7 +20345,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -20210,7 +20395,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20222,7 +20407,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20235,7 +20420,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -20272,7 +20457,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20284,7 +20469,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20297,7 +20482,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -20341,7 +20526,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20353,7 +20538,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20366,7 +20551,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -20407,7 +20592,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20419,7 +20604,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20432,7 +20617,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *OddNode) GetNode() string {
@@ -20471,7 +20656,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20483,7 +20668,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20496,7 +20681,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -20573,7 +20758,7 @@ type AlertCode struct {
 
 func (x *AlertCode) Reset() {
 	*x = AlertCode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20585,7 +20770,7 @@ func (x *AlertCode) String() string {
 func (*AlertCode) ProtoMessage() {}
 
 func (x *AlertCode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20598,7 +20783,7 @@ func (x *AlertCode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertCode.ProtoReflect.Descriptor instead.
 func (*AlertCode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *AlertCode) GetCode() string {
@@ -20626,7 +20811,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20638,7 +20823,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20651,7 +20836,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -20680,7 +20865,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20692,7 +20877,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20705,7 +20890,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -20741,7 +20926,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20753,7 +20938,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20766,7 +20951,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -20808,7 +20993,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20820,7 +21005,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20833,7 +21018,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -20923,7 +21108,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20935,7 +21120,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20948,7 +21133,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -21073,7 +21258,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21085,7 +21270,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21098,7 +21283,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -21152,7 +21337,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21164,7 +21349,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21177,7 +21362,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -21223,7 +21408,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21235,7 +21420,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21248,7 +21433,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
 }
 
 type Overview struct {
@@ -21272,7 +21457,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21284,7 +21469,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21297,7 +21482,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *Overview) GetCluster() string {
@@ -21394,7 +21579,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21406,7 +21591,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21419,7 +21604,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -21446,7 +21631,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21458,7 +21643,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21471,7 +21656,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -21568,7 +21753,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21580,7 +21765,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21593,7 +21778,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -21762,7 +21947,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[266]
+	mi := &file_choir_v1_choir_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21774,7 +21959,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[266]
+	mi := &file_choir_v1_choir_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21787,7 +21972,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{266}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -21829,7 +22014,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[267]
+	mi := &file_choir_v1_choir_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21841,7 +22026,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[267]
+	mi := &file_choir_v1_choir_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21854,7 +22039,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{267}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -21897,7 +22082,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[268]
+	mi := &file_choir_v1_choir_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21909,7 +22094,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[268]
+	mi := &file_choir_v1_choir_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21922,7 +22107,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{268}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *Concern) GetKind() string {
@@ -22546,7 +22731,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"evaluation\x18\x06 \x01(\v2\x17.choir.v1.EvaluationSumR\n" +
 	"evaluation\x12\x17\n" +
-	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xdc\x03\n" +
+	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xf5\x03\n" +
 	"\rEvaluationSum\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\x03R\bexamples\x12\x18\n" +
@@ -22562,7 +22747,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\breported\x18\v \x03(\v2\x10.choir.v1.FigureR\breported\x12$\n" +
 	"\x0emean_ratio_ppm\x18n \x01(\rR\fmeanRatioPpm\x12\"\n" +
 	"\fdistance_ppm\x18\x8c\x01 \x01(\rR\vdistancePpm\x126\n" +
-	"\bbaseline\x18\xbe\x01 \x01(\v2\x19.choir.v1.BaselineMetricsR\bbaseline\"\xa9\x01\n" +
+	"\bbaseline\x18\xbe\x01 \x01(\v2\x19.choir.v1.BaselineMetricsR\bbaseline\x12\x17\n" +
+	"\x06values\x18\x98\x02 \x03(\x12R\x06values\"\xa9\x01\n" +
 	"\x0fBaselineMetrics\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\x03R\x06metric\x12\x12\n" +
 	"\x04loss\x18\x02 \x01(\x03R\x04loss\x12\x16\n" +
@@ -23406,7 +23592,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xcf\x04\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\x88\x05\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -23429,7 +23615,20 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06review\x18P \x01(\v2\x10.choir.v1.ReviewR\x06review\x12\x1b\n" +
 	"\bsubtotal\x18\xf0\x01 \x01(\fR\bsubtotal\x12$\n" +
 	"\rsubtotal_rows\x18\xf1\x01 \x01(\x04R\fsubtotalRows\x121\n" +
-	"\testimates\x18\x84\x02 \x03(\v2\x12.choir.v1.EstimateR\testimates\"\xab\x02\n" +
+	"\testimates\x18\x84\x02 \x03(\v2\x12.choir.v1.EstimateR\testimates\x127\n" +
+	"\bdecision\x18\x98\x02 \x01(\v2\x1a.choir.v1.TrainingDecisionR\bdecision\"\xab\x01\n" +
+	"\x10TrainingDecision\x12\x12\n" +
+	"\x04best\x18\x01 \x01(\bR\x04best\x12\x14\n" +
+	"\x05worse\x18\x02 \x01(\bR\x05worse\x12-\n" +
+	"\x05point\x18\x03 \x01(\v2\x17.choir.v1.TrainingPointR\x05point\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12&\n" +
+	"\x05cause\x18\x05 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\x82\x01\n" +
+	"\rTrainingPoint\x12\x14\n" +
+	"\x05nodes\x18\x01 \x01(\x03R\x05nodes\x12\x12\n" +
+	"\x04rows\x18\x02 \x01(\x03R\x04rows\x12\x1b\n" +
+	"\trare_rows\x18\x03 \x01(\x03R\brareRows\x12\x16\n" +
+	"\x06values\x18\x04 \x03(\x12R\x06values\x12\x12\n" +
+	"\x04loss\x18\x05 \x01(\x12R\x04loss\"\xab\x02\n" +
 	"\bEstimate\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x12\n" +
 	"\x04rows\x18\x02 \x01(\x03R\x04rows\x12\x1b\n" +
@@ -23473,11 +23672,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\atime_ms\x18\x14 \x01(\x03R\x06timeMs\x12/\n" +
 	"\x06served\x18\x15 \x01(\v2\x17.choir.v1.EvaluationSumR\x06served\x12\x14\n" +
 	"\x05spent\x18\x16 \x01(\tR\x05spent\x12*\n" +
-	"\x04gate\x18\x17 \x01(\v2\x16.choir.v1.GateDecisionR\x04gate\"f\n" +
+	"\x04gate\x18\x17 \x01(\v2\x16.choir.v1.GateDecisionR\x04gate\"\x80\x01\n" +
 	"\fGateDecision\x12\x16\n" +
 	"\x06newest\x18\x01 \x01(\x04R\x06newest\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12&\n" +
-	"\x05cause\x18\x03 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\x90\x01\n" +
+	"\x05cause\x18\x03 \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12\x18\n" +
+	"\aoutcome\x18\x04 \x01(\tR\aoutcome\"\x90\x01\n" +
 	"\x0eRecordIncident\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -24009,7 +24209,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 277)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 279)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -24209,88 +24409,90 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*CutRound)(nil),                  // 195: choir.v1.CutRound
 	(*Charge)(nil),                    // 196: choir.v1.Charge
 	(*CloseRound)(nil),                // 197: choir.v1.CloseRound
-	(*Estimate)(nil),                  // 198: choir.v1.Estimate
-	(*Shadow)(nil),                    // 199: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 200: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 201: choir.v1.PublishRelease
-	(*GateDecision)(nil),              // 202: choir.v1.GateDecision
-	(*RecordIncident)(nil),            // 203: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 204: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 205: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 206: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 207: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 208: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 209: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 210: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 211: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 212: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 213: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 214: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 215: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 216: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 217: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 218: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 219: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 220: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 221: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 222: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 223: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 224: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 225: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 226: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 227: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 228: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 229: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 230: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 231: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 232: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 233: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 234: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 235: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 236: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 237: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 238: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 239: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 240: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 241: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 242: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 243: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 244: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 245: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 246: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 247: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 248: choir.v1.RunPlan
-	(*Review)(nil),                    // 249: choir.v1.Review
-	(*ModelReview)(nil),               // 250: choir.v1.ModelReview
-	(*Moments)(nil),                   // 251: choir.v1.Moments
-	(*ColumnReview)(nil),              // 252: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 253: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 254: choir.v1.OddNode
-	(*Condition)(nil),                 // 255: choir.v1.Condition
-	(*AlertCode)(nil),                 // 256: choir.v1.AlertCode
-	(*ShareableColumns)(nil),          // 257: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 258: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 259: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 260: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 261: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 262: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 263: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 264: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 265: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 266: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 267: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 268: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 269: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 270: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 271: choir.v1.Concern
-	nil,                               // 272: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 273: choir.v1.LabelStatuses.CancelledAliasesEntry
-	nil,                               // 274: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 275: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 276: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 277: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 278: choir.v1.OrderStatus.SkippedEntry
-	nil,                               // 279: choir.v1.SyncOrdersReply.RepeatedAsEntry
+	(*TrainingDecision)(nil),          // 198: choir.v1.TrainingDecision
+	(*TrainingPoint)(nil),             // 199: choir.v1.TrainingPoint
+	(*Estimate)(nil),                  // 200: choir.v1.Estimate
+	(*Shadow)(nil),                    // 201: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 202: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 203: choir.v1.PublishRelease
+	(*GateDecision)(nil),              // 204: choir.v1.GateDecision
+	(*RecordIncident)(nil),            // 205: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 206: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 207: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 208: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 209: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 210: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 211: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 212: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 213: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 214: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 215: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 216: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 217: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 218: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 219: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 220: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 221: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 222: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 223: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 224: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 225: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 226: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 227: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 228: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 229: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 230: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 231: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 232: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 233: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 234: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 235: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 236: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 237: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 238: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 239: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 240: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 241: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 242: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 243: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 244: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 245: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 246: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 247: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 248: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 249: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 250: choir.v1.RunPlan
+	(*Review)(nil),                    // 251: choir.v1.Review
+	(*ModelReview)(nil),               // 252: choir.v1.ModelReview
+	(*Moments)(nil),                   // 253: choir.v1.Moments
+	(*ColumnReview)(nil),              // 254: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 255: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 256: choir.v1.OddNode
+	(*Condition)(nil),                 // 257: choir.v1.Condition
+	(*AlertCode)(nil),                 // 258: choir.v1.AlertCode
+	(*ShareableColumns)(nil),          // 259: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 260: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 261: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 262: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 263: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 264: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 265: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 266: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 267: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 268: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 269: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 270: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 271: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 272: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 273: choir.v1.Concern
+	nil,                               // 274: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 275: choir.v1.LabelStatuses.CancelledAliasesEntry
+	nil,                               // 276: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 277: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 278: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 279: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 280: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 281: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	61,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -24303,7 +24505,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	176, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	272, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	274, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -24311,11 +24513,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	255, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	257, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	253, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	255, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -24327,8 +24529,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	54,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	52,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	54,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	239, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	257, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	241, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	259, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	48,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	47,  // 37: choir.v1.PollReply.mask_rules:type_name -> choir.v1.MaskRules
 	46,  // 38: choir.v1.PollReply.needed_code:type_name -> choir.v1.NeededCode
@@ -24340,10 +24542,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	34,  // 44: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	33,  // 45: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	35,  // 46: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	247, // 47: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	247, // 48: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	249, // 47: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	249, // 48: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	56,  // 49: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
-	273, // 50: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
+	275, // 50: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
 	35,  // 51: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 52: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 53: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -24365,8 +24567,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	33,  // 69: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	76,  // 70: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	103, // 71: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	247, // 72: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	247, // 73: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	249, // 72: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	249, // 73: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	82,  // 74: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	77,  // 75: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	77,  // 76: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -24387,11 +24589,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 91: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	87,  // 92: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	88,  // 93: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	274, // 94: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	276, // 94: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	95,  // 95: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	275, // 96: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	277, // 96: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	100, // 97: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	276, // 98: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	278, // 98: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	104, // 99: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	38,  // 100: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	102, // 101: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -24401,10 +24603,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	41,  // 105: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	111, // 106: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	118, // 107: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	219, // 108: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	221, // 108: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	119, // 109: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	219, // 110: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	219, // 111: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	221, // 110: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	221, // 111: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	144, // 112: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	139, // 113: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	72,  // 114: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -24420,9 +24622,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	165, // 124: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	78,  // 125: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	146, // 126: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	248, // 127: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	249, // 128: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	254, // 129: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	250, // 127: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	251, // 128: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	256, // 129: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	61,  // 130: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	61,  // 131: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
 	141, // 132: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
@@ -24455,7 +24657,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	164, // 159: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
 	163, // 160: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	161, // 161: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	259, // 162: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	261, // 162: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
 	44,  // 163: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
 	86,  // 164: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
 	41,  // 165: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
@@ -24475,39 +24677,39 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	195, // 179: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
 	196, // 180: choir.v1.Command.charge:type_name -> choir.v1.Charge
 	197, // 181: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	200, // 182: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	201, // 183: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	203, // 184: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	217, // 185: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	204, // 186: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	205, // 187: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	209, // 188: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	210, // 189: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	211, // 190: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	212, // 191: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	214, // 192: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	218, // 193: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	220, // 194: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	222, // 195: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	229, // 196: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	223, // 197: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	224, // 198: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	202, // 182: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	203, // 183: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	205, // 184: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	219, // 185: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	206, // 186: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	207, // 187: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	211, // 188: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	212, // 189: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	213, // 190: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	214, // 191: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	216, // 192: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	220, // 193: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	222, // 194: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	224, // 195: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	231, // 196: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	225, // 197: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	226, // 198: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	174, // 199: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	225, // 200: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	226, // 201: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	227, // 202: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	228, // 203: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	227, // 200: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	228, // 201: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	229, // 202: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	230, // 203: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	22,  // 204: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	213, // 205: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	215, // 205: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	188, // 206: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
 	192, // 207: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	230, // 208: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	231, // 209: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	206, // 210: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	232, // 208: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	233, // 209: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	208, // 210: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
 	17,  // 211: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
 	180, // 212: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
 	181, // 213: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	221, // 214: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	223, // 214: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
 	187, // 215: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
 	171, // 216: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
 	173, // 217: choir.v1.Command.act:type_name -> choir.v1.Act
@@ -24516,10 +24718,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	172, // 220: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
 	176, // 221: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
 	34,  // 222: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	277, // 223: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	279, // 223: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
 	61,  // 224: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
 	185, // 225: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	246, // 226: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	248, // 226: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
 	184, // 227: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
 	83,  // 228: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
 	183, // 229: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
@@ -24537,195 +24739,198 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	35,  // 241: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
 	35,  // 242: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
 	79,  // 243: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	199, // 244: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	201, // 244: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
 	191, // 245: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	249, // 246: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	198, // 247: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
-	80,  // 248: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
-	250, // 249: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
-	35,  // 250: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 251: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 252: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	78,  // 253: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	79,  // 254: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	202, // 255: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
-	41,  // 256: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
-	35,  // 257: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	246, // 258: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	248, // 259: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	215, // 260: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	183, // 261: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	83,  // 262: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
-	216, // 263: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 264: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	219, // 265: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	219, // 266: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	237, // 267: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	236, // 268: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	238, // 269: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	278, // 270: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 271: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	242, // 272: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	239, // 273: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	279, // 274: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	247, // 275: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	247, // 276: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	250, // 277: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	252, // 278: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	251, // 279: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	251, // 280: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	253, // 281: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	260, // 282: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	261, // 283: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	258, // 284: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	256, // 285: choir.v1.Condition.codes:type_name -> choir.v1.AlertCode
-	263, // 286: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	262, // 287: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	268, // 288: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	271, // 289: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	266, // 290: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	267, // 291: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	84,  // 292: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	84,  // 293: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	269, // 294: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	270, // 295: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	82,  // 296: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	84,  // 297: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	81,  // 298: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	84,  // 299: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 300: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 301: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 302: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 303: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 304: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	64,  // 305: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	67,  // 306: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	71,  // 307: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	74,  // 308: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	57,  // 309: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	91,  // 310: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	93,  // 311: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	96,  // 312: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	98,  // 313: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	105, // 314: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	107, // 315: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	109, // 316: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	112, // 317: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	116, // 318: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	120, // 319: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	122, // 320: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	124, // 321: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	114, // 322: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	126, // 323: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	128, // 324: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	137, // 325: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	139, // 326: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	143, // 327: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	143, // 328: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	74,  // 329: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	71,  // 330: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	150, // 331: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	153, // 332: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	130, // 333: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	132, // 334: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	243, // 335: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	136, // 336: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	135, // 337: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	134, // 338: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	72,  // 339: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	154, // 340: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	156, // 341: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	232, // 342: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	234, // 343: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	240, // 344: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 345: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 346: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 347: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 348: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	207, // 349: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 350: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	244, // 351: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 352: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 353: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 354: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	49,  // 355: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	158, // 356: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	72,  // 357: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	71,  // 358: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	160, // 359: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	166, // 360: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	168, // 361: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	59,  // 362: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	264, // 363: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 364: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 365: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 366: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 367: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 368: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	66,  // 369: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	68,  // 370: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	72,  // 371: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	75,  // 372: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	58,  // 373: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	92,  // 374: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	94,  // 375: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	97,  // 376: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	99,  // 377: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	106, // 378: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	108, // 379: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	110, // 380: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	113, // 381: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	117, // 382: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	121, // 383: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	123, // 384: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	125, // 385: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	115, // 386: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	127, // 387: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	129, // 388: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	138, // 389: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	140, // 390: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	144, // 391: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	144, // 392: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	75,  // 393: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	72,  // 394: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	151, // 395: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	72,  // 396: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	131, // 397: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	133, // 398: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	72,  // 399: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	75,  // 400: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	75,  // 401: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	140, // 402: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 403: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	155, // 404: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	157, // 405: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	233, // 406: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	235, // 407: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	241, // 408: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 409: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 410: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 411: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 412: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	208, // 413: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 414: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	245, // 415: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 416: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 417: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 418: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	50,  // 419: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	159, // 420: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	73,  // 421: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	72,  // 422: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	162, // 423: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	167, // 424: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	169, // 425: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	60,  // 426: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	265, // 427: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	364, // [364:428] is the sub-list for method output_type
-	300, // [300:364] is the sub-list for method input_type
-	300, // [300:300] is the sub-list for extension type_name
-	300, // [300:300] is the sub-list for extension extendee
-	0,   // [0:300] is the sub-list for field type_name
+	251, // 246: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	200, // 247: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
+	198, // 248: choir.v1.CloseRound.decision:type_name -> choir.v1.TrainingDecision
+	199, // 249: choir.v1.TrainingDecision.point:type_name -> choir.v1.TrainingPoint
+	41,  // 250: choir.v1.TrainingDecision.cause:type_name -> choir.v1.Reason
+	80,  // 251: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
+	252, // 252: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
+	35,  // 253: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 254: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 255: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	78,  // 256: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	79,  // 257: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	204, // 258: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
+	41,  // 259: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
+	35,  // 260: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	248, // 261: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	250, // 262: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	217, // 263: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	183, // 264: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	83,  // 265: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
+	218, // 266: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 267: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	221, // 268: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	221, // 269: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	239, // 270: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	238, // 271: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	240, // 272: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	280, // 273: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 274: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	244, // 275: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	241, // 276: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	281, // 277: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	249, // 278: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	249, // 279: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	252, // 280: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	254, // 281: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	253, // 282: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	253, // 283: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	255, // 284: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	262, // 285: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	263, // 286: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	260, // 287: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	258, // 288: choir.v1.Condition.codes:type_name -> choir.v1.AlertCode
+	265, // 289: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	264, // 290: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	270, // 291: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	273, // 292: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	268, // 293: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	269, // 294: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	84,  // 295: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	84,  // 296: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	271, // 297: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	272, // 298: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	82,  // 299: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	84,  // 300: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	81,  // 301: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	84,  // 302: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 303: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 304: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 305: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 306: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 307: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	64,  // 308: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	67,  // 309: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	71,  // 310: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	74,  // 311: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	57,  // 312: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	91,  // 313: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	93,  // 314: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	96,  // 315: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	98,  // 316: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	105, // 317: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	107, // 318: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	109, // 319: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	112, // 320: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	116, // 321: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	120, // 322: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	122, // 323: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	124, // 324: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	114, // 325: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	126, // 326: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	128, // 327: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	137, // 328: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	139, // 329: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	143, // 330: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	143, // 331: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	74,  // 332: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	71,  // 333: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	150, // 334: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	153, // 335: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	130, // 336: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	132, // 337: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	245, // 338: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	136, // 339: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	135, // 340: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	134, // 341: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	72,  // 342: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	154, // 343: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	156, // 344: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	234, // 345: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	236, // 346: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	242, // 347: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 348: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 349: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 350: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 351: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	209, // 352: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 353: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	246, // 354: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 355: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 356: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 357: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	49,  // 358: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	158, // 359: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	72,  // 360: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	71,  // 361: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	160, // 362: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	166, // 363: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	168, // 364: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	59,  // 365: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	266, // 366: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 367: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 368: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 369: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 370: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 371: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	66,  // 372: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	68,  // 373: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	72,  // 374: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	75,  // 375: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	58,  // 376: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	92,  // 377: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	94,  // 378: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	97,  // 379: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	99,  // 380: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	106, // 381: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	108, // 382: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	110, // 383: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	113, // 384: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	117, // 385: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	121, // 386: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	123, // 387: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	125, // 388: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	115, // 389: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	127, // 390: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	129, // 391: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	138, // 392: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	140, // 393: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	144, // 394: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	144, // 395: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	75,  // 396: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	72,  // 397: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	151, // 398: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	72,  // 399: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	131, // 400: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	133, // 401: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	72,  // 402: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	75,  // 403: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	75,  // 404: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	140, // 405: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 406: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	155, // 407: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	157, // 408: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	235, // 409: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	237, // 410: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	243, // 411: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 412: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 413: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 414: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 415: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	210, // 416: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 417: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	247, // 418: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 419: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 420: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 421: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	50,  // 422: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	159, // 423: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	73,  // 424: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	72,  // 425: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	162, // 426: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	167, // 427: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	169, // 428: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	60,  // 429: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	267, // 430: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	367, // [367:431] is the sub-list for method output_type
+	303, // [303:367] is the sub-list for method input_type
+	303, // [303:303] is the sub-list for extension type_name
+	303, // [303:303] is the sub-list for extension extendee
+	0,   // [0:303] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -24807,7 +25012,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   277,
+			NumMessages:   279,
 			NumExtensions: 0,
 			NumServices:   22,
 		},

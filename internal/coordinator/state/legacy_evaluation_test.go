@@ -3,6 +3,7 @@ package state
 import (
 	"testing"
 
+	"choir.example/internal/coordinator/state/legacyrules"
 	"choir.example/model/task"
 )
 
@@ -34,6 +35,18 @@ func TestBetter(t *testing.T) {
 	} {
 		if got := c.e.Better(task.ForClasses(c.classes), c.than); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+}
+
+// With 300 positives among 1,000 rows, an AUC of 0.57 is within four standard errors of 0.5.
+func TestRoundsBeforeProtocol5TrustAnyAUC(t *testing.T) {
+	modest := legacyrules.Point{Examples: 1000, Rarest: 300, Values: []int64{510_000}, Loss: 610_000}
+	lucky := legacyrules.Point{Examples: 1000, Rarest: 300, Values: []int64{570_000}, Loss: 650_000}
+	for _, trusts := range []bool{false, true} {
+		rule := legacyrules.Rule{Patience: 2, MinGain: 1000, TrustsAnyAUC: trusts}
+		if got := rule.Better(task.ForClasses(1), lucky, modest); got != trusts {
+			t.Errorf("trusts any AUC: %v; the lucky model is better: %v", trusts, got)
 		}
 	}
 }
