@@ -137,7 +137,8 @@ type Coordinator struct {
 
 // New opens the coordinator's directory and locks it until Run returns. It does not use the
 // network. If deps has no credential, New reads the identity that Found or Join stored in the
-// directory.
+// directory. New fails without changing a file if the Raft log no longer yields the audit log that
+// the coordinator had when it stopped.
 func New(cfg Config, deps Deps) (*Coordinator, error) {
 	if cfg.Address == "" && deps.Listener != nil {
 		cfg.Address = deps.Listener.Addr().String()
@@ -208,6 +209,10 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 	}
 	c.certificates.Store(own)
 	c.onDisk = onDisk
+	// This precedes everything that writes, so that a refusal leaves the directory unchanged.
+	if err := c.replica.Load(cfg.Dir, box, deps.Log); err != nil {
+		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
+	}
 	c.prepareCluster()
 	if err := c.openDir(); err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
@@ -317,7 +322,7 @@ func (c *Coordinator) start() (err error) {
 	c.wire.Prepare()
 	err = c.replica.Open(cluster.ReplicaConfig{
 		Name: c.cfg.Name, Dir: c.cfg.Dir, Voters: c.foundingVoters(), Heartbeat: c.cfg.Heartbeat,
-		Box:    c.box,
+		Box: c.box, Version: c.deps.Version,
 		Stream: c.wire.RaftStream(), Log: c.deps.Log, Gate: c.gate,
 	})
 	if err != nil {
@@ -339,8 +344,8 @@ func (c *Coordinator) start() (err error) {
 }
 
 // Run serves the federation until ctx is cancelled, and then shuts the coordinator down. On
-// shutdown it transfers leadership. No committed data is lost, and nodes resend interrupted
-// uploads. Run returns nil if it stopped because ctx was cancelled.
+// shutdown it transfers leadership and takes a snapshot. No committed data is lost, and nodes
+// resend interrupted uploads. Run returns nil if it stopped because ctx was cancelled.
 func (c *Coordinator) Run(ctx context.Context) error {
 	defer c.unlock()
 	ctx, cancel := context.WithCancel(ctx)
@@ -353,7 +358,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	for _, task := range []func(context.Context){c.watch, c.freshness.run, c.syncIdentity,
 		c.warnOfExpiry,
 		c.runEpochKeys, c.runRosterSigning, c.attester.run, c.blobKeeper.repair, c.blobKeeper.scrub,
-		c.scrubLog,
+		c.scrubLog, c.replica.SnapshotAfterAdoptions,
 		c.presence.SaveLoop, c.blobKeeper.collectGarbage, c.confirmations.run,
 		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handover.run,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {

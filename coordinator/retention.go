@@ -115,14 +115,15 @@ func (u *blobKeeper) collectGarbage(ctx context.Context) {
 // deletes only two kinds of blob: recalled models, and the customer IDs of erasure orders.
 func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 	u.blobs.ForgetOlder(obsoleteBlobGrace)
-	// Delete nothing while the Raft log may still be replaying after startup. The state could be
-	// incomplete, so blobs that are in use might look unused.
-	if !u.freshness.hasChecked() {
-		return "", nil
-	}
+	caughtUp := u.freshness.firstFreshState() != nil
 	s := u.replica.State()
 	if err := errors.Join(u.shredSecrets(s, now), u.removeRecalled(s)); err != nil {
 		return "", err
+	}
+	// Until this coordinator has caught up after startup, which needs a majority, its state may be
+	// incomplete. Blobs that are in use might then look unused.
+	if !caughtUp {
+		return "", nil
 	}
 	needed, legacyJob := neededBlobs(s)
 	if legacyJob != "" {

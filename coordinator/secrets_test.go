@@ -135,8 +135,8 @@ func replicated(t *testing.T, m *testMember) map[string][]byte {
 		t.Fatal(err)
 	}
 	snaps, err := m.replica.Snapshots.List()
-	if err != nil || len(snaps) != 1 {
-		t.Fatalf("%d snapshots, %v", len(snaps), err)
+	if err != nil || len(snaps) == 0 || snaps[0].Index < s.Index {
+		t.Fatalf("none of %d snapshots covers entry %d, %v", len(snaps), s.Index, err)
 	}
 	_, rc, err := m.replica.Snapshots.Open(snaps[0].ID)
 	if err != nil {

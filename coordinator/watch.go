@@ -13,7 +13,9 @@ import (
 // comparing two states, which may be several commands apart, so events are only approximately in
 // log order.
 func (c *Coordinator) watch(ctx context.Context) {
-	seen := c.replica.State()
+	// The state that was loaded at startup counts as a change too. It may have an open round, and
+	// finished rounds whose blobs are still on the disk.
+	seen := state.New()
 	for {
 		changed := c.replica.Changed()
 		now := c.replica.State()
@@ -140,7 +142,7 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 }
 
 // endedSinceStart reports whether a round ended after this coordinator had started and caught up
-// with the Raft log. Earlier rounds are replayed at every start, and must not be counted in the
+// with the Raft log. Earlier rounds are reported at every start, and must not be counted in the
 // metrics again.
 func (c *Coordinator) endedSinceStart(r *state.Round) bool {
 	start := c.freshness.firstFreshState()

@@ -46,6 +46,8 @@ type LogStore struct {
 	onWriteError func(error) // called after a failed write (e.g. full disk); may be nil
 
 	writeError atomic.Pointer[error] // error of the last write; nil if it succeeded
+	// checkpoint is that of the latest state. It is nil until a command has been applied.
+	checkpoint atomic.Pointer[checkpoint]
 
 	closing atomic.Bool // true while Raft is shutting down
 	// ReadOnly makes all further writes fail. It is set if the coordinator shuts down before a new
@@ -53,24 +55,36 @@ type LogStore struct {
 	ReadOnly atomic.Bool
 }
 
-// openLog opens or creates the store and verifies every record in it. Raft's safety depends on the
-// stored log and votes, so a damaged record must never be used.
+// readLog opens an existing store for reading and verifies every record in it. Raft's safety
+// depends on the stored log and votes, so a damaged record must never be used.
+func readLog(path string, box *seal.Box) (*LogStore, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fmt.Errorf("open raft log: %w", err)
+	}
+	if info.Size() == 0 {
+		return nil, fmt.Errorf("open raft log %s: the file is empty; %s", path, DamageHint)
+	}
+	s := &LogStore{path: path, box: box}
+	if err := s.openFile(true, s.verify); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// openLog opens or creates the store for writing.
 func openLog(path string, box *seal.Box, g *disk.Gate) (*LogStore, error) {
-	s := &LogStore{Gate: g, path: path, box: box}
 	// Verify an existing file in read-only mode first. Opening a damaged file for writing would
 	// crash the process, because bbolt then scans the file in goroutines whose panics cannot be
 	// recovered.
-	if info, err := os.Stat(path); err == nil {
-		if info.Size() == 0 {
-			return nil, fmt.Errorf("open raft log %s: the file is empty; %s", path, DamageHint)
-		}
-		if err := s.openFile(true, s.verify); err != nil {
-			return nil, err
-		}
-		if err := s.DB.Close(); err != nil {
-			return nil, fmt.Errorf("open raft log %s: %w", path, err)
-		}
+	verified, err := readLog(path, box)
+	if err == nil {
+		err = verified.Close()
 	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	s := &LogStore{Gate: g, path: path, box: box}
 	if err := s.openFile(false, s.makeBuckets); err != nil {
 		return nil, err
 	}
@@ -287,7 +301,7 @@ func (s *LogStore) GetLog(i uint64, l *raft.Log) error {
 // StoreLog writes one entry.
 func (s *LogStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs writes entries in one transaction.
+// StoreLogs writes entries and the latest checkpoint in one transaction.
 func (s *LogStore) StoreLogs(ls []*raft.Log) error {
 	return s.update(func(tx *bbolt.Tx) error {
 		b := tx.Bucket(LogBucket)
@@ -298,7 +312,7 @@ func (s *LogStore) StoreLogs(ls []*raft.Log) error {
 				return err
 			}
 		}
-		return nil
+		return s.putCheckpoint(tx)
 	})
 }
 
@@ -416,9 +430,7 @@ func (s *LogStore) deleteBatch(lo, hi uint64) (more bool, err error) {
 // Set retries instead of returning an error; see keyTerm.
 func (s *LogStore) Set(k, v []byte) error {
 	put := func() error {
-		return s.update(func(tx *bbolt.Tx) error {
-			return tx.Bucket(stableBucket).Put(k, s.box.Seal(associatedData(stableBucket, k), v))
-		})
+		return s.update(func(tx *bbolt.Tx) error { return s.put(tx, k, v) })
 	}
 	err := put()
 	if string(k) != keyTerm {
@@ -439,6 +451,11 @@ func (s *LogStore) Set(k, v []byte) error {
 	return nil
 }
 
+// put encrypts a value and adds it to the stable store.
+func (s *LogStore) put(tx *bbolt.Tx, k, v []byte) error {
+	return tx.Bucket(stableBucket).Put(k, s.box.Seal(associatedData(stableBucket, k), v))
+}
+
 // keyTerm is the database key under which Raft saves its current term. Raft panics if this write
 // fails, so Set retries it until it succeeds. If the coordinator is killed or stopped during the
 // retries, Set reports success although the term was not saved. This is safe because all further
@@ -448,7 +465,11 @@ const keyTerm = "CurrentTerm"
 // Get reads a Raft metadata value, such as the current term or vote.
 func (s *LogStore) Get(k []byte) (v []byte, err error) {
 	err = s.DB.View(func(tx *bbolt.Tx) error {
-		sealed := tx.Bucket(stableBucket).Get(k)
+		bucket := tx.Bucket(stableBucket)
+		if bucket == nil { // nothing was ever written to the file
+			return errNotFound
+		}
+		sealed := bucket.Get(k)
 		if sealed == nil {
 			return errNotFound
 		}

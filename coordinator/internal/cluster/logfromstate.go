@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 
@@ -23,15 +22,14 @@ func CreateLogFromState(
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	files, err := raft.NewFileSnapshotStoreWithLogger(path, 2, NewRaftLogger(log))
+	snaps, err := openSnapshots(path, box, log)
 	if err != nil {
-		return fmt.Errorf("open snapshots: %w", err)
-	}
-	dir := filepath.Join(path, SnapshotsDir)
-	if err := restrictToOwner(dir); err != nil {
 		return err
 	}
-	snaps := &SnapshotStore{files: files, Dir: dir, box: box.Sub("snapshot"), gate: g, logs: store}
+	if err := restrictToOwner(snaps.Dir); err != nil {
+		return err
+	}
+	snaps.gate, snaps.logs = g, store
 	address := raft.ServerAddress(self.Address)
 	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(self.Name),
 		Address: address}}}

@@ -8,6 +8,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/coordinator/state"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"
@@ -41,6 +43,7 @@ const maxAppendEntries = 512
 // order and gives access to the latest state.
 type Replica struct {
 	name           string
+	version        string // of choir, as checkpoints name it
 	log            *slog.Logger
 	Raft           *raft.Raft
 	RaftLog        *LogStore
@@ -64,6 +67,11 @@ type Replica struct {
 	// haltError is the reason why this replica has stopped applying entries, or nil. Only Raft's
 	// state machine goroutine uses it.
 	haltError error
+	// ahead is true until Raft has delivered all the entries that Load has already applied. After
+	// Load, only Raft's state machine goroutine uses it.
+	ahead bool
+	// snapshotProtocol is a protocol version that the newest snapshot is known to have reached.
+	snapshotProtocol atomic.Uint32
 	// NewerVersion receives an error if the replica stops because a log entry or snapshot requires
 	// a newer version of choir.
 	NewerVersion chan error
@@ -123,6 +131,7 @@ type ReplicaConfig struct {
 	Stream    raft.StreamLayer
 	Log       *slog.Logger
 	Gate      *disk.Gate
+	Version   string // of choir; a later start names it if it cannot reproduce the state
 }
 
 // NewReplica returns a replica with an empty state.
@@ -132,9 +141,10 @@ func NewReplica() *Replica {
 	return r
 }
 
-// Open opens the log and the snapshots, and starts Raft.
+// Open opens the log and the snapshots for writing, and starts Raft. Load must have succeeded.
 func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	r.name, r.log = cfg.Name, cfg.Log
+	r.version = fmt.Sprintf("choir %s (protocol %d)", cmp.Or(cfg.Version, "unknown"), protocol.Current)
 	if r.RaftLog, err = openLog(filepath.Join(cfg.Dir, LogFile), cfg.Box.Sub("raft"),
 		cfg.Gate); err != nil {
 		return err
@@ -143,25 +153,22 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 		"cannot write to the Raft log, so this coordinator cannot acknowledge entries; check whether "+
 			"the disk is full")
 	logger := NewRaftLogger(cfg.Log)
-	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, logger)
+	r.Snapshots, err = openSnapshots(cfg.Dir, cfg.Box, cfg.Log)
 	if err == nil {
-		err = cfg.Gate.Write(func() error {
-			return restrictToOwner(filepath.Join(cfg.Dir, SnapshotsDir))
-		})
+		err = cfg.Gate.Write(func() error { return restrictToOwner(r.Snapshots.Dir) })
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("open snapshots: %w", err), r.RaftLog.Close())
+		return errors.Join(err, r.RaftLog.Close())
 	}
 	logs, err := raft.NewLogCache(maxAppendEntries, r.RaftLog)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.RaftLog.Close())
 	}
-	r.Snapshots = &SnapshotStore{files: files, Dir: filepath.Join(cfg.Dir, SnapshotsDir),
-		box: cfg.Box.Sub("snapshot"), gate: cfg.Gate, logs: logs}
+	r.Snapshots.gate, r.Snapshots.logs = cfg.Gate, logs
 	r.Snapshots.onWriteError = disk.RateLimitedError(cfg.Log,
 		"cannot write a snapshot; keeping the previous snapshot and all later log entries; check "+
 			"whether the disk is full")
-	newest, err := r.Snapshots.Verify()
+	newest, err := r.Snapshots.newest()
 	if err == nil {
 		err = r.Snapshots.sweep()
 	}
@@ -183,16 +190,13 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 		cfg.Heartbeat, cfg.Heartbeat/2
 	conf.CommitTimeout = min(conf.CommitTimeout, cfg.Heartbeat/4)
 	conf.MaxAppendEntries, conf.BatchApplyCh = maxAppendEntries, true
+	conf.TrailingLogs = trailingLogs
+	conf.NoSnapshotRestoreOnStart = true // Load has restored it
 	conf.Logger = logger
 	if err := r.bootstrap(conf, cfg.Voters); err != nil {
 		return errors.Join(err, r.trans.Close(), r.RaftLog.Close())
 	}
 	if r.Raft, err = raft.NewRaft(conf, (*FSM)(r), logs, r.RaftLog, r.Snapshots, r.trans); err != nil {
-		if r.haltError != nil {
-			// The snapshot was written by a newer version of choir. Report that cause, because
-			// Raft's own error only states that no snapshot could be loaded.
-			err = r.haltError
-		}
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close(), r.RaftLog.Close())
 	}
 	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.observe))
@@ -473,10 +477,10 @@ func (r *Replica) awaitLeaderBarrier(ctx context.Context) (term uint64, leads bo
 // the Raft term is otherwise retried forever, which would prevent Raft from stopping.
 func (r *Replica) StopWaitingForDisk() { r.RaftLog.closing.Store(true) }
 
-// Close stops Raft. If handOn is true and this replica is the leader, it first transfers leadership
-// to another replica.
-func (r *Replica) Close(handOn bool) error {
-	if handOn && r.Raft.State() == raft.Leader {
+// Close stops Raft. If clean is true, a leader first transfers leadership to another replica, and
+// the state is saved in a snapshot. Close succeeds even if that snapshot cannot be written.
+func (r *Replica) Close(clean bool) error {
+	if clean && r.Raft.State() == raft.Leader {
 		// The transfer is best effort. It fails, for example, if there is no other coordinator.
 		_ = r.Raft.LeadershipTransfer().Error()
 	}
@@ -485,8 +489,14 @@ func (r *Replica) Close(handOn bool) error {
 	ended := r.Raft.Shutdown()
 	// Close the transport before waiting for the shutdown to finish. This aborts any RPCs on which
 	// Raft's goroutines are blocked.
-	err := r.trans.Close()
-	return errors.Join(err, ended.Error(), r.RaftLog.Close())
+	err := errors.Join(r.trans.Close(), ended.Error())
+	if clean {
+		if err := r.saveFinalState(); err != nil && !errors.Is(err, disk.ErrKilled) {
+			r.log.Warn("cannot take a snapshot before stopping; the next start will replay the Raft log",
+				"error", err)
+		}
+	}
+	return errors.Join(err, r.RaftLog.Close())
 }
 
 // drain is called before shutdown and waits briefly for pending Raft operations to complete. Raft
@@ -510,13 +520,19 @@ func (f *FSM) Apply(l *raft.Log) any {
 	if r.haltError != nil {
 		return r.haltError
 	}
-	next, refused := state.Apply(r.State(), l.Index, l.Term, l.Data)
+	old := r.State()
+	if r.ahead {
+		r.ahead = l.Index < old.Index
+		return nil
+	}
+	next, refused := state.Apply(old, l.Index, l.Term, l.Data)
 	if errors.Is(refused, state.ErrNewer) {
 		return f.stop(fmt.Errorf("log entry %d: %w", l.Index, refused))
 	}
 	if refused != nil {
 		r.refused.add(l.Index, refused)
 	}
+	r.noteApplied(old, next)
 	r.SetState(next)
 	if refused != nil {
 		return refused
@@ -537,6 +553,10 @@ func (f *FSM) stop(err error) error {
 // immutable.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	r := (*Replica)(f)
+	if r.ahead {
+		// Raft would label the snapshot with an earlier index than that of the state.
+		return nil, errors.New("the state is ahead of the entries that Raft has delivered")
+	}
 	return fsmSnapshot{r.State()}, r.haltError
 }
 
@@ -556,6 +576,8 @@ func (f *FSM) Restore(rc io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
+	f.ahead = false
+	f.snapshotProtocol.Store(s.Speaks())
 	(*Replica)(f).SetState(s)
 	return nil
 }

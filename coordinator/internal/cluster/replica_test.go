@@ -51,9 +51,12 @@ func (s *site) seat(t *testing.T, name string) *seat {
 func (s *site) open(t *testing.T, x *seat, heartbeat time.Duration) {
 	t.Helper()
 	x.wire, x.gate, x.Replica = s.wire(t, x.name), &disk.Gate{}, NewReplica()
+	if err := x.Load(x.dir, x.box, x.log); err != nil {
+		t.Fatal(err)
+	}
 	err := x.Replica.Open(ReplicaConfig{
 		Name: x.name, Dir: x.dir, Voters: s.voters, Heartbeat: heartbeat, Box: x.box,
-		Stream: x.wire.RaftStream(), Log: x.log, Gate: x.gate,
+		Stream: x.wire.RaftStream(), Log: x.log, Gate: x.gate, Version: "v1.2.3",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -472,11 +475,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			if err := os.WriteFile(found[0], b, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			r := NewReplica()
-			w := s.wire(t, "ada")
-			err = r.Open(ReplicaConfig{Name: "ada", Dir: first.dir, Voters: s.voters,
-				Heartbeat: fixture.SteadyHeartbeat,
-				Box:       first.box, Stream: w.RaftStream(), Log: fixture.DiscardLogger(), Gate: &disk.Gate{}})
+			err = NewReplica().Load(first.dir, first.box, first.log)
 			if err == nil || !strings.Contains(err.Error(), "snapshot") ||
 				!strings.Contains(err.Error(), "join again") {
 				t.Fatalf("opened: %v", err)
@@ -661,10 +660,7 @@ func TestNewerSnapshotOnDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.stop(false)
-	again, w := NewReplica(), s.wire(t, "ada")
-	err = again.Open(ReplicaConfig{Name: "ada", Dir: r.dir, Voters: s.voters,
-		Heartbeat: fixture.SteadyHeartbeat,
-		Box:       r.box, Stream: w.RaftStream(), Log: fixture.DiscardLogger(), Gate: &disk.Gate{}})
+	err = NewReplica().Load(r.dir, r.box, r.log)
 	if !errors.Is(err, state.ErrNewer) {
 		t.Fatalf("opened: %v", err)
 	}

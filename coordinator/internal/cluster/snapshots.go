@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,6 +34,17 @@ type SnapshotStore struct {
 	// does not mistake the new snapshot for an abandoned one.
 	mu         sync.Mutex
 	inProgress map[string]bool // ids of snapshots being written
+}
+
+// openSnapshots opens the snapshots in a coordinator's directory for reading. Writing also needs
+// the fields gate and logs.
+func openSnapshots(dir string, box *seal.Box, log *slog.Logger) (*SnapshotStore, error) {
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, NewRaftLogger(log))
+	if err != nil {
+		return nil, fmt.Errorf("open snapshots: %w", err)
+	}
+	return &SnapshotStore{files: files, Dir: filepath.Join(dir, SnapshotsDir),
+		box: box.Sub("snapshot")}, nil
 }
 
 // begin creates a snapshot's directory and its first files.
@@ -111,6 +123,18 @@ func (s *SnapshotStore) Verify() (newest raft.SnapshotMeta, err error) {
 		newest = *metas[0]
 	}
 	return newest, nil
+}
+
+// newest returns the metadata of the newest snapshot, or the zero value if there is none.
+func (s *SnapshotStore) newest() (raft.SnapshotMeta, error) {
+	metas, err := s.List()
+	if err != nil {
+		return raft.SnapshotMeta{}, fmt.Errorf("list snapshots: %w", err)
+	}
+	if len(metas) == 0 {
+		return raft.SnapshotMeta{}, nil
+	}
+	return *metas[0], nil
 }
 
 // anchor adds a no-op entry to the Raft log, unless the log already has an entry with the newest

@@ -159,3 +159,28 @@ func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
 	s.open(t, away, heartbeat)
 	agreeAt(t, index, first, away)
 }
+
+// A clean stop succeeds on a full disk, and the next start replays the log instead.
+func TestCleanStopOnAFullDisk(t *testing.T) {
+	tier.Disks.Require(t)
+	s := newSite(t, "ada")
+	x := s.seat(t, "ada").onSmallDisk(t, 4096)
+	log := &fixture.LogBuffer{}
+	x.log = slog.New(slog.NewTextHandler(log, nil))
+	s.open(t, x, fixture.SteadyHeartbeat)
+	leader(t, []*seat{x})
+	propose(t, x, s.genesis(t))
+	index := tokens(t, x, 0, 20)
+	before := &seat{Replica: x.Replica, name: "the stopped replica"}
+	free := fixture.FillDisk(t, x.disk)
+	x.stop(true)
+	if whole, begun := x.snapshots(t); len(whole)+len(begun) > 0 {
+		t.Errorf("snapshots %v, begun %v", whole, begun)
+	}
+	if !log.Has("cannot take a snapshot before stopping") {
+		t.Error("the failure was not logged")
+	}
+	free()
+	s.open(t, x, fixture.SteadyHeartbeat)
+	agreeAt(t, index, before, x)
+}

@@ -13,7 +13,7 @@ import (
 // including uncommitted ones. It does not change the replica's own state.
 //
 // Backups use it when a majority of the coordinators is down. A replica that restarts without a
-// majority only loads its last snapshot, so its own state lacks the latest changes.
+// majority applies the log only up to its checkpoint, so its state may lack the latest changes.
 func (r *Replica) StateOfWholeLog() (*state.State, error) {
 	first, err := r.RaftLog.FirstIndex()
 	if err != nil {
