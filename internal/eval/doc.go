@@ -46,7 +46,7 @@
 //   - The release gate holds a model that trails the served one by 2.5 standard errors, or its baseline
 //     by 3 (internal/eval/releasegate).
 //   - A recurring job uses [Moments.Exceeds] to decide whether to release a model
-//     (internal/coordinator/state). The required margin is normally 0. A trial needs 1.5, -0.5 or -1
+//     (internal/eval/releasegate). The required margin is normally 0. A trial needs 1.5, -0.5 or -1
 //     standard errors, depending on its kind (internal/eval/review).
 //   - Live metrics are compared with each node's median. A drop is significant at 4.5 standard
 //     errors for all nodes together, and at 5.5 for a single node (internal/eval/livequality).

@@ -32,11 +32,9 @@ func TestApplyDecidesOnlyInLegacyRules(t *testing.T) {
 	}
 	files := token.NewFileSet()
 	declarations := map[token.Position]*ast.FuncDecl{}
-	paths, err := filepath.Glob(filepath.Join(root, statePackage, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range paths {
+	own, _ := filepath.Glob(filepath.Join(root, statePackage, "*.go"))
+	inner, _ := filepath.Glob(filepath.Join(root, statePackage, "*", "*.go"))
+	for _, path := range slices.Concat(own, inner) {
 		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)

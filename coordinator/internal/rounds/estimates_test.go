@@ -1,7 +1,6 @@
 package rounds
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -69,17 +68,15 @@ func TestAReleaseOfRecentRowsIsNotReplacedWithoutAComparison(t *testing.T) {
 	}
 }
 
-// The fixed set is a, b, c and d.
+// Seven nodes have sent differences.
 func TestGuardEstimatesAreQuotedOnlyForCompleteSets(t *testing.T) {
-	for counted, hides := range map[string]bool{"a b c d": false, "a b c": true, "a b c d e": true} {
-		names := strings.Fields(counted)
-		group := state.Group{Members: names, Survivors: 1<<len(names) - 1, Counted: true}
+	for inCompleteSets, hides := range map[int64]bool{7: false, 4: true, 0: true} {
 		j := maskedNetwork(t, review.Plan{})
-		j.Rounds = []*state.Round{{Number: 13, Phase: state.PhaseClosed, Candidates: []state.Digest{{2}},
-			Evaluation: make([]state.Evaluation, 1), Estimates: make([]state.Estimate, 1),
-			Masks: &state.Masks{Groups: []state.Group{group}}}}
+		j.Rounds = []*state.Round{{Number: 13, Phase: state.PhaseClosed, Masks: &state.Masks{},
+			Candidates: []state.Digest{{2}}, Evaluation: []state.Evaluation{{Nodes: inCompleteSets}},
+			Estimates: []state.Estimate{{Nodes: 7}}}}
 		if m := nodeMeasurements(state.New(), j, state.Contender{}); m.hidesFigures != hides {
-			t.Errorf("with %s, figures are hidden: %v", counted, m.hidesFigures)
+			t.Errorf("with %d nodes in complete sets, figures are hidden: %v", inCompleteSets, m.hidesFigures)
 		}
 	}
 }

@@ -59,8 +59,12 @@ func nodeMeasurements(s *state.State, j *state.Job, winner state.Contender) meas
 		}
 		scores[r.Candidates[i]] = score
 	}
-	return measurements{scores: scores, review: j.Comparison(spec, winner),
-		hidesFigures: len(r.Estimates) > 0 && !j.SumsWholeSets(r)}
+	m := measurements{scores: scores, review: j.Comparison(spec, winner)}
+	// An estimate covers all nodes of the round, and an evaluation only those in complete fixed sets.
+	for i, e := range r.Estimates {
+		m.hidesFigures = m.hidesFigures || e.Nodes != r.Evaluation[i].Nodes
+	}
+	return m
 }
 
 // scoreOf returns the score of an evaluation whose metrics addMetrics has set.

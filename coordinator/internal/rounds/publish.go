@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -69,13 +70,16 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 		cmd.TimeMs = rs.Config.Now().UnixMilli()
 	}
 
+	// A federation speaks protocol 7 until all its coordinators are upgraded.
+	leaderDecides := protocol.LeaderDecisions.In(s.Speaks())
+
 	// Choose between the last and the best round's model, on public rows or on those of the nodes.
 	var measured measurements
 	if len(spec.Validation) > 0 || p.Declared.Synthetic {
 		measured, err = rs.evaluatePublic(ctx, j, p, cmd)
 	} else {
 		winner := chooseWinner(j, spec)
-		if !protocol.LeaderDecisions.In(s.Speaks()) {
+		if !leaderDecides {
 			winner, _ = j.LegacyWinner(spec)
 		}
 		measured = nodeMeasurements(s, j, winner)
@@ -96,6 +100,9 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	if err != nil {
 		return abandon(err)
 	}
+	if !leaderDecides {
+		evidence.Run = nil // Apply compares the run, and needs the hold even if the run would lose
+	}
 	d := releasegate.Decide(evidence)
 	cmd.Gate = &choirv1.GateDecision{Newest: rival.Version, Outcome: string(d.Outcome)}
 	cmd.Gate.Reason, cmd.Gate.Cause = reasonpb.Encode(d.Why.Shorten(state.MaxReason / 4))
@@ -105,7 +112,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 		v.Reason = d.Withheld[i]
 		files = append(files, v.Blob)
 	}
-	if !protocol.LeaderDecisions.In(s.Speaks()) {
+	if !leaderDecides {
 		leaveDecisionToApply(cmd)
 	}
 	return rs.ProposeAsLeader(ctx, &choirv1.Command{Weights: rs.Weights(ctx, files...),
@@ -128,10 +135,10 @@ func (rs *Rounds) describeVariants(
 	return variants, nil
 }
 
-// leaveDecisionToApply converts a command to protocol 7, which a federation speaks until all its
-// coordinators are upgraded. The leader then says only whether the model is held.
+// leaveDecisionToApply converts a command to protocol 7, in which the leader says only whether the
+// model is held. Apply finds out itself that a model has no metric.
 func leaveDecisionToApply(cmd *choirv1.PublishRelease) {
-	if releasegate.Outcome(cmd.Gate.Outcome) != releasegate.Held {
+	if reasonpb.Of(cmd.Gate).Is(reasons.NoMetric) {
 		cmd.Gate = &choirv1.GateDecision{Newest: cmd.Gate.Newest}
 	}
 	cmd.Gate.Outcome = ""

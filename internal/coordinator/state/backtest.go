@@ -59,8 +59,8 @@ func (j *Job) BacktestResult() *choirv1.Backtest {
 	if r == nil || !j.From.IsZero() {
 		return nil
 	}
-	// The earlier validation rows choose between the last and the best round. Winner would choose on
-	// the held-out rows, and flatter the result.
+	// The earlier validation rows choose between the last and the best round. A choice on the
+	// held-out rows would flatter the result.
 	e := r.Evaluation[0]
 	for i, id := range r.Candidates {
 		if id == j.Best.Model && j.Best.Worse > 0 && jobspec.ReleasesBest(spec) {

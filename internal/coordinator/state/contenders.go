@@ -8,6 +8,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
+// Apply checks each release against these functions, also in old logs, so a change needs a protocol
+// feature. Only the choice between the contenders is the leader's.
+
 // Contender is a model that a job may release after its evaluation round.
 type Contender struct {
 	Round    uint64 // training round that produced the model

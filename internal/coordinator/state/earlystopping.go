@@ -77,7 +77,8 @@ func ComparesRounds(spec *choirv1.JobSpec) bool {
 }
 
 // MayBeBest reports whether the model that training round r evaluates may become the job's best.
-// A run's first round evaluates the starting model, which the run did not produce.
+// A run's first round evaluates the starting model, which the run did not produce. Apply depends on
+// it, so a change needs a protocol feature.
 func (j *Job) MayBeBest(spec *choirv1.JobSpec, r *Round) bool {
 	return ComparesRounds(spec) && j.Trained > j.Began && r.Model != j.Served && r.Model != j.From
 }
@@ -88,6 +89,10 @@ func (j *Job) recordTraining(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRo
 	if d == nil {
 		return nil
 	}
+	metrics := len(j.task().Figures())
+	if j.Declared().Devices {
+		metrics = 1 // a pool of rounds has only the primary metric
+	}
 	switch {
 	case r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || !protocol.LeaderDecisions.In(r.Protocol):
 		return fmt.Errorf("%w: round %d cannot close with a decision", ErrFormat, r.Number)
@@ -96,8 +101,8 @@ func (j *Job) recordTraining(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRo
 			ErrFormat, r.Number)
 	case d.Best && d.Worse || (d.Point != nil) != (d.Best && !j.decidesByEstimates(r)):
 		return fmt.Errorf("%w: the decision of round %d is inconsistent", ErrFormat, r.Number)
-	case d.Point != nil && (d.Point.Rows < 1 || len(d.Point.Values) == 0):
-		return fmt.Errorf("%w: the best model of round %d has no figures", ErrFormat, r.Number)
+	case d.Point != nil && (d.Point.Rows < 1 || len(d.Point.Values) != metrics):
+		return fmt.Errorf("%w: the best model of round %d lacks figures", ErrFormat, r.Number)
 	case d.Reason != "" && (spec.Patience == 0 || r.Number >= spec.Rounds):
 		return fmt.Errorf("%w: job %s cannot stop early after round %d", ErrFormat, j.Name, r.Number)
 	}

@@ -48,7 +48,13 @@ func (t *transition) readDecision(
 			return d, fmt.Errorf("%w: variant %s must be either published, or withheld with a reason",
 				ErrFormat, v.Name)
 		}
-		if v.Published && e.round != nil && j.evaluatingNodes(e.round, e.winner.First+i) == 0 {
+		switch {
+		case !v.Published:
+		case !c.Variants[0].Published:
+			return d, fmt.Errorf("%w: variant %s cannot be published without float32", ErrFormat, v.Name)
+		case e.round == nil && e.variants[i].Examples == 0:
+			return d, fmt.Errorf("%w: variant %s was evaluated on no rows", ErrFormat, v.Name)
+		case e.round != nil && j.evaluatingNodes(e.round, e.winner.First+i) < int64(spec.MinimumCohort):
 			return d, fmt.Errorf("%w: variant %s cannot be published, because fewer nodes than the "+
 				"minimum cohort have evaluated it", ErrCohort, v.Name)
 		}

@@ -2,7 +2,6 @@ package state_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,9 +11,11 @@ import (
 	"choir.example/model/task"
 )
 
-// leaderMetrics gives every evaluation an AUC of 0.6, whatever its histograms say.
-var leaderMetrics = "auc_millionths: 600000 values: 600000" +
-	strings.Repeat(" values: 1", len(task.ForClasses(1).Figures())-1)
+// The leader gives every evaluation an AUC of 0.6, whatever its histograms say.
+var (
+	leaderValues  = "values: 600000" + strings.Repeat(" values: 1", len(task.ForClasses(1).Figures())-1)
+	leaderMetrics = "auc_millionths: 600000 " + leaderValues
+)
 
 // newDeciding returns a daily job under protocol 8.
 func newDeciding(t *testing.T, settings string) *recurring {
@@ -123,6 +124,21 @@ func TestGuardTheLeaderCannotReleaseWithTooFewEvaluators(t *testing.T) {
 	}
 }
 
+func TestGuardPublicRowsMustBackEachPublishedVariant(t *testing.T) {
+	d := newDeciding(t, "validation: @public")
+	d.evaluate(everybody)
+	measured := "evaluation { $eval(0; 700×30 200×10; 300×60) " + leaderMetrics + " }"
+	publish := func(float32, int8, decision string) error {
+		return d.try(`publish_release { job: "j" round: %d term: 1 time_ms: 1 validation: @public
+			variants { name: "float32" blob: @model-%[1]d bytes: 9 %s }
+			variants { name: "int8" blob: @small bytes: 3 %s } gate { %s } }`,
+			d.job().Trained, float32, int8, decision)
+	}
+	d.refuses(publish(passes+" "+measured, passes+" evaluation {}", isReleased), "evaluated on no rows")
+	d.refuses(publish(`reason: "poor" `+measured, passes+" "+measured, isHeld), "without float32")
+	d.must(publish(passes+" "+measured, passes+" "+measured, isReleased))
+}
+
 func TestGuardAnEvaluationNeedsTheLeadersMetrics(t *testing.T) {
 	d := newDeciding(t, "")
 	d.train(everybody)
@@ -136,8 +152,8 @@ func TestGuardAnEvaluationNeedsTheLeadersMetrics(t *testing.T) {
 		leaderMetrics), "needs 0 metrics")
 }
 
-const (
-	isBest  = `decision { best: true point { nodes: 8 rows: 100 values: 600000 loss: 7 } }`
+var (
+	isBest  = `decision { best: true point { nodes: 8 rows: 100 loss: 7 ` + leaderValues + ` } }`
 	isWorse = `decision { worse: true }`
 	stops   = `decision { reason: "no gain" cause { code: "NO_GAIN_IN_ROUNDS" } }`
 )
@@ -152,10 +168,10 @@ func TestApplyRecordsTheBestRoundAndTheStop(t *testing.T) {
 
 	results = d.collect(everybody)
 	for decision, want := range map[string]string{
-		`decision { best: true }`:                         "inconsistent",
-		`decision { worse: true point { rows: 1 } }`:      "inconsistent",
-		`decision { best: true point { rows: 1 } }`:       "no figures",
-		strings.Replace(isBest, "{", "{ worse: true ", 1): "inconsistent",
+		`decision { best: true }`:                             "inconsistent",
+		`decision { worse: true point { rows: 1 } }`:          "inconsistent",
+		`decision { best: true point { rows: 1 values: 1 } }`: "lacks figures",
+		strings.Replace(isBest, "{", "{ worse: true ", 1):     "inconsistent",
 	} {
 		d.refuses(d.try(`close_round { KEY sum: @sum %s %s }`, results, decision), want)
 	}
@@ -166,7 +182,7 @@ func TestApplyRecordsTheBestRoundAndTheStop(t *testing.T) {
 	d.train(everybody)
 	best := d.job().BestPoint()
 	if j := d.job(); j.Early != 0 || j.Best.Worse != 2 || best.Round != 1 || best.Loss != 7 ||
-		!slices.Equal(best.Values, []int64{600_000}) {
+		best.Values[0] != 600_000 {
 		t.Errorf("stopped after round %d, with the best model %+v", j.Early, j.Best)
 	}
 

@@ -76,7 +76,7 @@ func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound
 }
 
 // Comparison returns the nodes' row-by-row comparison of one of the job's contenders with the served
-// model. Its Nodes field is 0 if there was none.
+// model. Its Nodes field is 0 if there was none. The legacy rules depend on this result.
 func (j *Job) Comparison(spec *choirv1.JobSpec, c Contender) review.Model {
 	r := j.Closed(spec.Rounds + 1)
 	if j.decidesByEstimates(r) && len(r.Estimates) > 0 {

@@ -35,23 +35,6 @@ func (j *Job) Scores(r *Round) []releasegate.Score {
 	return scores
 }
 
-// SumsWholeSets reports whether every node that a closed round has counted is in a fixed set whose
-// members were all counted.
-func (j *Job) SumsWholeSets(r *Round) bool {
-	counted := map[string]bool{}
-	for _, node := range r.counted() {
-		counted[node] = true
-	}
-	isAbsent := func(node string) bool { return !counted[node] }
-	inWholeSets := 0
-	for _, set := range j.Fixed {
-		if !slices.ContainsFunc(set, isAbsent) {
-			inWholeSets += len(set)
-		}
-	}
-	return inWholeSets == len(counted)
-}
-
 // StopRule returns the job's early stopping rule.
 func (j *Job) StopRule(spec *choirv1.JobSpec) stopping.Rule {
 	rule := jobspec.StopRule(spec)

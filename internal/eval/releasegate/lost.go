@@ -43,18 +43,14 @@ func (e Evidence) whyLost() *reasons.Reason {
 	}
 
 	// A model that harms most nodes or rows loses, whatever it gains on the others.
-	var worseNodes any = m.WorseNodes
 	if 2*int64(m.WorseNodes) > nodes && 2*nodes >= own.Nodes {
 		if e.HidesFigures {
-			worseNodes = "most"
+			return reasons.New(reasons.WorseForNodes, "most", m.Nodes, metrics)
 		}
-		return reasons.New(reasons.WorseForNodes, worseNodes, m.Nodes, metrics)
+		return reasons.New(reasons.WorseForNodes, m.WorseNodes, m.Nodes, metrics)
 	}
-	if 2*m.WorseRows > max(m.Gain.Count, rows) {
-		if e.HidesFigures {
-			worseNodes = "some"
-		}
-		return reasons.New(reasons.WorseForRows, worseNodes, m.Nodes, m.Gain.Count, metrics)
+	if 2*m.WorseRows > max(m.Gain.Count, rows) { // an estimate has no WorseRows
+		return reasons.New(reasons.WorseForRows, m.WorseNodes, m.Nodes, m.Gain.Count, metrics)
 	}
 
 	// The overall metrics decide if the review covers less than three quarters of the evaluating nodes

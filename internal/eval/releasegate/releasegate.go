@@ -27,7 +27,8 @@ const (
 	// the job continued.
 	Lost Outcome = "lost"
 	// Held means that the model is stored but not served. It is clearly worse than the served release
-	// or its baseline, or could not be compared.
+	// or its baseline, or could not be compared. An operator can publish it anyway, unless it has no
+	// metric: all its variants then fail their quality gates.
 	Held Outcome = "held"
 )
 
@@ -43,7 +44,7 @@ type Evidence struct {
 	// Review is the nodes' row-by-row comparison with the served release. It is zero if there was none.
 	Review review.Model
 
-	// MinNodes is the number of nodes without which there are no scores. It is 0 for public rows.
+	// MinNodes is the number of nodes that must have evaluated a variant. It is 0 for public rows.
 	MinNodes uint32
 	// IsSynthetic is true if the rows were generated, and so say nothing about the model's quality.
 	IsSynthetic bool
@@ -106,7 +107,7 @@ func Decide(e Evidence) Decision {
 		return Decision{Lost, reasons.New(reasons.NotReleased, lost), withheld}
 	case held != nil:
 		return Decision{Held, held, withheld}
-	// Float32 is compared with itself, so it fails its quality gate only if it has no metric.
+	// Float32 is compared with itself, so it fails its quality gate only if it has no usable metric.
 	case withheld[0] != "":
 		return Decision{Held, reasons.New(reasons.NoMetric, e.Task.Figures()[0].Title), withheld}
 	}

@@ -228,7 +228,6 @@ func TestGuardADecisionQuotesNoHiddenFigure(t *testing.T) {
 	for figure, e := range map[string]Evidence{
 		"0.0013":     run(reviewOf(8, 0, 100, 0, -1)),
 		"for 5 of 8": run(reviewOf(8, 5, 100, 0, 3)),
-		"for 2 of 8": run(reviewOf(8, 2, 100, 51, 3)),
 		"0.3000":     evidenceOf(estimate(400_000), estimate(700_000)),
 		"0.0123":     variant(estimate(687_700)),
 		"0.8766":     variant(distant),
@@ -241,6 +240,19 @@ func TestGuardADecisionQuotesNoHiddenFigure(t *testing.T) {
 		if !quotes(shown) || quotes(hidden) || shown.Outcome != hidden.Outcome ||
 			!slices.EqualFunc(shown.Withheld, hidden.Withheld, passes) {
 			t.Errorf("%s: %v with complete sets, and %v without", figure, shown, hidden)
+		}
+	}
+}
+
+// Nodes that cannot load a variant skip it, so its estimate may cover fewer nodes than that of float32.
+func TestGuardAVariantNeedsTheMinimumCohort(t *testing.T) {
+	for nodes, passes := range map[int64]bool{1: false, 2: true} {
+		small := Variant{Name: "int8", Score: estimate(700_000)}
+		small.Nodes = nodes
+		e := evidenceOf(estimate(700_000))
+		e.Variants = append(e.Variants, small)
+		if d := Decide(e); d.Outcome != Released || (d.Withheld[1] == "") != passes {
+			t.Errorf("with %d nodes: %+v", nodes, d)
 		}
 	}
 }

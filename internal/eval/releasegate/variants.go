@@ -15,10 +15,10 @@ func (e Evidence) whyWithheld(v Variant) string {
 	metric := e.Task.Figures()[0]
 	own := v.Primary(e.Task)
 	switch {
-	case within(e.Task, float, v.Score, v.Gate):
-	case v.Nodes == 0 && e.MinNodes > 0:
+	case min(v.Nodes, float.Nodes) < int64(e.MinNodes):
 		return fmt.Sprintf("fewer nodes have validation examples than the minimum cohort of %d",
 			e.MinNodes)
+	case within(e.Task, float, v.Score, v.Gate):
 	case own == task.Unknown:
 		return fmt.Sprintf("evaluated on examples of one class: no %s to hold against the gate",
 			metric.Title)

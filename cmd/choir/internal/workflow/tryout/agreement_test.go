@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/reasons"
 	"choir.example/model/task"
 	"choir.example/simulate/dataset"
 )
@@ -24,10 +25,11 @@ const clearlyWorse scorecard.Verdict = "worse"
 // isHeld reports whether the release gate would hold a first release.
 func isHeld(r state.Release) bool {
 	e := r.Variants[0].Evaluation
-	own := releasegate.Score{Values: e.Figures(r.Task()), Baseline: e.Baseline, Log: r.Log()}
-	own.Examples = e.Examples
-	own.Sums = e.Sums
-	return releasegate.Check(r.Task(), own, nil) != nil
+	own := releasegate.Score{Rows: e.Examples, Values: e.Figures(r.Task()), Baseline: e.Baseline}
+	own.Sums.Sums = e.Sums
+	d := releasegate.Decide(releasegate.Evidence{Task: r.Task(), Log: r.Log(),
+		Variants: []releasegate.Variant{{Score: own}}})
+	return d.Why.Is(reasons.WorseThanBaseline)
 }
 
 // wantEverywhere checks one shop's result of try, its backtest, and the status of a release that
