@@ -38,6 +38,8 @@ const (
 	Near Score = packageWeight
 	// Related is reached by the tests of its direct importers.
 	Related Score = importerWeight
+	// Faint is reached by a test that was part of a few percent of a changed file's commits.
+	Faint Score = 0.05
 )
 
 // Scores rates test files and scripts, whose paths are relative to the root of the checkout.

@@ -110,17 +110,20 @@ func rank(all []candidate, change *nearness.Change) ([]candidate, error) {
 	return ranked, nil
 }
 
-// isWorthRunning asks for more evidence the slower a test is.
+// isWorthRunning asks for more evidence the slower a test is. Scripts need the least, because they
+// are the only tests of many commands, and import nothing that would relate them to a package.
 func (c candidate) isWorthRunning() bool {
 	switch {
 	case c.always || c.edited:
 		return true
-	case c.required == "" && c.scripts == "":
+	case c.required != "" && c.required.Tier() == tier.Full:
+		return false
+	case c.scripts != "":
+		return c.score >= nearness.Faint
+	case c.required == "":
 		return c.score >= nearness.Related
-	case c.required == "" || c.required.Tier() == tier.CI:
-		return c.score >= nearness.Near
 	}
-	return false
+	return c.score >= nearness.Near
 }
 
 // expectedCPU returns the mean CPU time of this kind of test. It only divides the tests into

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/nearness"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -77,6 +78,29 @@ func TestChangeStopsAtTheBudgetOrAFailure(t *testing.T) {
 		"SKIP .* ./a TestNear: beyond the budget")
 	c.wantLines(c.checkChange(errFailed, always), "0 passed, 1 failed, 1 skipped",
 		"SKIP .* ./a TestJourney: a test failed before their turn")
+}
+
+func TestSlowerTestsNeedMoreEvidence(t *testing.T) {
+	sweep := test{required: "soak"}
+	long := test{required: "long"}
+	script := test{required: "long", scripts: "long"}
+	for _, row := range []struct {
+		candidate
+		want bool
+	}{
+		{candidate{score: nearness.Faint}, false},
+		{candidate{score: nearness.Related}, true},
+		{candidate{test: script}, false},
+		{candidate{test: script, score: nearness.Faint}, true},
+		{candidate{test: long, score: nearness.Related}, false},
+		{candidate{test: long, score: nearness.Near}, true},
+		{candidate{test: sweep, score: 10}, false},
+		{candidate{test: sweep, edited: true}, true},
+	} {
+		if got := row.isWorthRunning(); got != row.want {
+			t.Errorf("%+v: %v, want %v", row.candidate, got, row.want)
+		}
+	}
 }
 
 func TestBatchesKeepTheRanking(t *testing.T) {
