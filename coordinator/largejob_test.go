@@ -66,6 +66,10 @@ func TestRepeatingAJobFromBelowTheFloorIsNoUpdate(t *testing.T) {
 			spec.EveryMs, spec.EveryRounds = 24*3600e3, 1
 			spec.Protocol = protocol.Floor - 1
 			f.submit(spec)
+			stored := f.member("c1").replica.State().Jobs[name].MustSpec()
+			if stored.Protocol != spec.Protocol {
+				t.Fatalf("%s: stored with protocol %d, want %d", name, stored.Protocol, spec.Protocol)
+			}
 			spec.Protocol = protocol.Floor
 			reply, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Update: spec})
 			if err != nil || !reply.Update.Repeated {
