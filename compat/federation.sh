@@ -104,12 +104,15 @@ generate() {
     at "$1" data import --schema shop.yaml rows.csv && rm -r shop rows.csv
 }
 
-# train NAME LINE... submits a job, and waits for its end.
-train() {
+# submit NAME LINE... submits a job, which is plain unless a line says otherwise.
+submit() {
   printf '%s\n' "name: $1" "${@:2}" >"$1.job.yaml"
   grep -q '^privacy:' "$1.job.yaml" || echo 'privacy: {updates: plain}' >>"$1.job.yaml"
-  operator job submit "$1.job.yaml" && operator job watch "$1" >/dev/null
+  operator job submit "$1.job.yaml"
 }
+
+# train NAME LINE... submits a job, and waits for its end.
+train() { submit "$@" && operator job watch "$1" >/dev/null; }
 
 # trains_on JOB RELEASE adds a round, which must lead to that release.
 trains_on() {

@@ -23,7 +23,7 @@ run() {
   mkdir was
   make_fixture
   stop
-  rm -rf ./*.log ./*.token ./*/node.sock soon.* home
+  rm -rf ./*.log ./*.token ./*/node.sock soon.* refusal home
   tar czf "$fixture" --owner=0 --group=0 --numeric-owner .
 }
 
@@ -55,6 +55,14 @@ resume() {
 rounds() {
   pick "[{**r, 'time': None} for r in j['rounds'] if r['round'] <= ${2:-99}]" operator job show "$1"
 }
+
+# runs JOB prints a job's runs without their wording and their usage, which a restart may lose.
+runs() {
+  pick "[{**r, 'reason': None, 'usage': None} for r in j['runs']]" operator job show "$1"
+}
+
+# outcomes JOB OUTCOME... checks how the job's runs have ended.
+outcomes() { pick "' '.join(r['outcome'] for r in j['runs']) == '${*:2}'" operator job show "$1"; }
 
 # digests MODEL VERSION
 digests() {
