@@ -1,0 +1,5 @@
+package faulty
+
+import "testing"
+
+func TestFormat(t *testing.T) { t.Logf("%d", "text") }
