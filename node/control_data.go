@@ -103,6 +103,8 @@ func (d *dataRoutes) serve(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/data/import", jsonHandler(d.handleImport))
 	mux.HandleFunc("POST /v1/data/refusal", jsonHandler(d.handleRefusal))
 	mux.HandleFunc("POST /v1/data/dry-run", jsonHandler(d.handleDryRun))
+	mux.HandleFunc("POST /v1/data/import-declared", jsonHandler(d.handleImport))
+	mux.HandleFunc("POST /v1/data/dry-run-declared", jsonHandler(d.handleDryRun))
 	mux.HandleFunc("POST /v1/data/backup", d.handleBackup)
 	mux.HandleFunc("POST /v1/data/backup-sound", d.handleBackup)
 	mux.HandleFunc("POST /v1/data/repair", jsonHandler(d.handleRepair))
@@ -112,10 +114,8 @@ func (d *dataRoutes) serve(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/data/drop", jsonHandler(d.handleDropTable))
 	mux.HandleFunc("GET /v1/data/tables",
 		jsonHandler(func(*http.Request) (any, error) { return d.tables.List(), nil }))
-	// The commands of version 7 use these names for some requests.
+	// The commands of version 7 use this name for some schemas.
 	mux.HandleFunc("POST /v1/data/schema-with-log", jsonHandler(d.handleSetSchema))
-	mux.HandleFunc("POST /v1/data/import-declared", jsonHandler(d.handleImport))
-	mux.HandleFunc("POST /v1/data/dry-run-declared", jsonHandler(d.handleDryRun))
 	d.serveCatalogue(mux)
 	d.serveBudget(mux)
 }

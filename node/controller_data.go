@@ -163,6 +163,11 @@ func orderOf(src store.Source) order {
 func (c *Controller) transfer(
 	ctx context.Context, command string, o order, file io.Reader,
 ) (out store.Imported, err error) {
+	// A running node from before version 7 would ignore these options, and could store rows twice.
+	// It lacks these routes, so the owner is told to restart it.
+	if o.System != "" || o.Exports != "" || o.Replace {
+		command += "-declared"
+	}
 	body, err := encodeOrder(o, file)
 	if err != nil {
 		return out, err

@@ -125,11 +125,22 @@ func mockNode(t *testing.T, h http.Handler) *Controller {
 	return fedtest.Must(Control(t.Context(), dir))
 }
 
-func TestANodeThatLacksARouteIsCalledOlder(t *testing.T) {
+func TestAnOlderNodeRefusesDeclarations(t *testing.T) {
 	t.Parallel()
-	c := mockNode(t, http.NewServeMux())
-	_, err := c.Import(t.Context(), endlessRows(func() {}), Source{})
-	nodetest.WantError(t, err, "older version of choir; restart it")
+	mux := http.NewServeMux()
+	for _, route := range []string{"import", "dry-run"} {
+		mux.HandleFunc("POST /v1/data/"+route, func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, "{}")
+		})
+	}
+	c := mockNode(t, mux)
+	fedtest.Must(c.Import(t.Context(), strings.NewReader("a\n"), Source{}))
+	for _, src := range []Source{{System: "till"}, {Exports: store.ExportsRows}, {Replace: true}} {
+		_, err := c.Import(t.Context(), endlessRows(func() {}), src)
+		nodetest.WantError(t, err, "older version of choir; restart it")
+		_, err = c.DryRun(t.Context(), nil, endlessRows(func() {}), nil, src)
+		nodetest.WantError(t, err, "older version of choir; restart it")
+	}
 }
 
 func TestTheRoutesOfVersion7AreServed(t *testing.T) {
