@@ -68,10 +68,23 @@ print_failures() {
   for stage in $(failed_stages); do cat "$state/stages/$stage/failed"; done
 }
 
+# slowest_tests prints the 50 tests and scripts that took longest in this run. Go reports no CPU time
+# for a test, so these are real times, which include waiting and grow with the machine's load.
+slowest_tests() {
+  local stage event='"(pass|fail)","Package":"[^/"]*/([^"]*)","Test":"([^/"]*(Scripts/[^"]*)?)"'
+  for stage in $(sort -u "$work/stages"); do
+    [ -f "$state/stages/$stage/tests.json" ] || continue
+    sed -nE "s#.*$event,\"Elapsed\":([0-9]+).*#\5s $stage: ./\2 \3#p" \
+      "$state/stages/$stage/tests.json"
+  done | sort -rn | sed -n '1,50s/^/  /p'
+}
+
 # summarise ends with the failures, and returns the exit code of the run.
 summarise() {
-  local failed
+  local failed slowest
   failed=$(failed_stages | paste -sd ' ' -)
+  slowest=$(slowest_tests)
+  [[ -z $slowest || $mode = stages ]] || printf '\nslowest tests:\n%s\n' "$slowest"
   [ ! -s "$work/skipped" ] || printf '\nskipped:\n%s\n' "$(sort "$work/skipped")"
   [ ! -s "$work/postponed" ] ||
     printf '\npostponed for lack of time:\n%s\n' "$(print_records $(<"$work/postponed"))"

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -120,6 +122,28 @@ func TestReleaseCheckPostponesStagesThatDoNotFit(t *testing.T) {
 	for _, args := range []string{"--for", "--for 45", "--for 0m", "--for -1m", "b"} {
 		c.run("full "+args, 2, "")
 	}
+}
+
+func TestCheckListsTheSlowestTests(t *testing.T) {
+	tier.Programs.Require(t)
+	c := newCheckout(t)
+	var log bytes.Buffer
+	for _, e := range []event{
+		{Action: "pass", Package: "m/p", Test: "TestQuick", Elapsed: 9.5},
+		{Action: "pass", Package: "m/p", Test: "TestQuick/case", Elapsed: 9},
+		{Action: "fail", Package: "m/p/q", Test: "TestScripts/slow", Elapsed: 12},
+		{Action: "pass", Package: "m/p", Elapsed: 30},
+	} {
+		if err := json.NewEncoder(&log).Encode(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(c.cache, "events"), log.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.shell(0, `echo 'cp "$cache/events" "$results/tests.json"' >>.ci/stages/ci/a`)
+	c.wantLines(c.run("full --for 1h", 0, "abc"),
+		"slowest tests:\n  12s a: ./p/q TestScripts/slow\n  9s a: ./p TestQuick\n")
 }
 
 func TestReleaseCheckTrustsOnlyCompletePasses(t *testing.T) {
