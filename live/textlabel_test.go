@@ -158,7 +158,7 @@ func TestTextLabel(t *testing.T) {
 
 // A later run trains on new rows, and is still compared with the untuned model.
 func TestTextLabelRecurs(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	s, _ := withTrainer(t, 1, 1, "json", tagger)
 	write(t, s.path("tags.yaml"), tagSchema)

@@ -224,7 +224,7 @@ func TestTrainerUnderUnits(t *testing.T) {
 
 // A trainer that hangs costs its node one round, however long the job's duration.
 func TestHangEndsWithItsRound(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	s, nodes := withTrainer(t, 1, 3, "json", strings.Replace(python.Example(t, "plain.py"),
 		"    for epoch in", `    import signal

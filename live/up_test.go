@@ -107,7 +107,7 @@ func (c chain) verifies(binary string) {
 
 // The first start of choir up is killed shortly after each of its files appears.
 func TestUpGoesOnAfterKills(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(testseed.Of(t), 0))
 	for range tier.Size(1) {

@@ -106,7 +106,7 @@ choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(
 // With three channels, 3×3 filters have the same shape in PyTorch's axis order and in choir's, so
 // the shape alone does not reveal the order.
 func TestPushedConvolutionsAnswerLikePyTorch(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, sys, torch
 from torch.nn import *

@@ -267,7 +267,7 @@ func TestALogWithoutAKeyExpiresAndEndsWithItsRecords(t *testing.T) {
 }
 
 func TestAFullLogWithoutAKeyKeepsASample(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	forOrdersAndDays(t, func(t *testing.T, s lineShop) {
 		const orders = 60_000 // of one day
 		for from := 20_000; from < 20_000+orders; from += 400 {

@@ -27,7 +27,7 @@ func (p *testFederation) holding(l *choirv1.RosterLink, tune func(*Config, *Deps
 // A node that rejects the roster of five coordinators transfers at most 3 MB a day, even on the
 // first day, when it retries most often.
 func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	const all, day = "c1 c2 c3 c4 c5", 24 * time.Hour
 	for name, x := range map[string]struct {

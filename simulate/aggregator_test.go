@@ -28,7 +28,7 @@ func finalAUC(t *testing.T, x Experiment) float64 {
 
 // In the unbalanced partition, the largest node has hundreds of times as many rows as the smallest.
 func TestMaskedModelsAreAsGoodAsPlainOnes(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	unequal := partition.Settings{Kind: "quantity-power-law", Nodes: 20, Exponent: 2}
 	for name, change := range map[string]func(*Experiment){
 		"defaults":        func(*Experiment) {},

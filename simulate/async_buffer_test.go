@@ -28,7 +28,7 @@ var scales = map[string]float64{"sign-flip": 5, "inner-product": 5, "gaussian": 
 // nightly downtime and clipped updates, the models are the same for any number of workers and after
 // resuming the run.
 func TestEveryAttackChangesAsynchronousRuns(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, strategy := range []string{"fedbuff", "fedasync"} {
 		honest := asyncWithFailures(strategy, attack.Settings{})
 		want, _ := digests(t, honest, RunConfig{Seed: 4})
@@ -151,7 +151,7 @@ func TestAsynchronousBackdoor(t *testing.T) {
 // speeds, because a fast Byzantine node would appear in a buffer more often than any of these rules
 // can tolerate.
 func TestAsynchronousRulesHold(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, name := range []string{"sign-flip", "inner-product"} {
 		for _, rule := range append([]fedavg.RobustSettings{{}, normBound}, rulesAgainstFour...) {
 			if rule.Rule == "fltrust" {

@@ -33,7 +33,7 @@ func questions(t *testing.T) string {
 
 // Nodes that see some subjects often and others never learn better with logit adjustment.
 func TestQuestionsWithSkewedSubjects(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	b, _ := BuiltinNamed("banking77-questions")
 	x := b.Experiment

@@ -49,7 +49,7 @@ var normBound = fedavg.RobustSettings{Rule: "norm-bound", F: 4}
 // every attack, the robust rules keep an accuracy of at least 0.8, and the norm bound at least
 // 0.75. With an honest fleet, all reach about 0.9.
 func TestRulesHoldAgainstAttacks(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, c := range []struct {
 		attack.Settings
 		floor float64

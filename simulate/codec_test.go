@@ -48,7 +48,7 @@ func learnsAsWell(t *testing.T, x Experiment) (fewer float64) {
 }
 
 func TestCodecWithEveryStrategy(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, c := range strategySettings {
 		t.Run(c.Name, func(t *testing.T) {
 			x := coarse(c.experiment())
@@ -107,7 +107,7 @@ func TestCodecOnShopTables(t *testing.T) {
 }
 
 func TestCodecInBothFidelities(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	table := dataset.DataSettings{Name: "shop", Users: 30, Examples: 600}
 	for name, change := range map[string]func(*Experiment){
@@ -147,7 +147,7 @@ func TestCodecResumesFromSnapshots(t *testing.T) {
 // An external trainer's delta is quantised in place, and SCAFFOLD's second vector is quantised
 // alongside it.
 func TestCodecWithTrainer(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	own, external := logisticPair(t)
 	for _, strategy := range []string{"fedavg", "scaffold"} {
 		own.Strategy.Name, external.Strategy.Name = strategy, strategy

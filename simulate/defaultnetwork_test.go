@@ -168,7 +168,7 @@ func TestAQuestionWithItsChannel(t *testing.T) {
 // The defaults were not tuned on these tables. Always predicting the mean gives a loss of about
 // 0.5.
 func TestDefaultsBearOddTables(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		columns, rows, nodes int

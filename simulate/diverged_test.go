@@ -111,7 +111,7 @@ var diverging = map[string]struct {
 // Both fidelities diverge in the same round with the same error, and keep the results of earlier
 // rounds.
 func TestFidelitiesDiverge(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for name, c := range diverging {
 		t.Run(name, func(t *testing.T) {

@@ -129,7 +129,7 @@ choir.serve(lambda context: Client(context.state), start=[numpy.zeros(1, "float3
 // Snapshots from older versions contain no trainer state. They can be resumed only if the trainer
 // is stateless.
 func TestSnapshotWithoutStates(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	old := func(x Experiment) (*Result, RunConfig) {
 		whole, snapshots := snapshotsOf(t, x, RunConfig{Workers: 1})
 		snapshots[0].nodeStates = nil
@@ -166,7 +166,7 @@ func (s stopsAfterTraining) Local(l *fedavg.Local) error {
 
 // If a node has saved its state but its update is lost, it trains again from its previous state.
 func TestSystemResumeKeepsPersonalTensors(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	x := counting(t, "count")
 	want := resultOf(t, x, RunConfig{Workers: 1}).ModelDigest
 	cfg := RunConfig{Workers: 1, Fidelity: System}

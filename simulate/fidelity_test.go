@@ -52,7 +52,7 @@ func TestFidelitiesAgree(t *testing.T) {
 // Both fidelities agree for every robust rule, including rules with state, with a trusted update
 // and with buckets.
 func TestFidelitiesAgreeOnRules(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	tested := []string{"mean"} // see TestFidelitiesAgree
 	for _, rule := range append(rulesAgainstFour, fedavg.RobustSettings{Rule: "norm-bound", F: 1}) {
@@ -75,7 +75,7 @@ func TestFidelitiesAgreeOnRules(t *testing.T) {
 // Both fidelities agree for every attack, each against a different rule, in rounds in which only
 // some Byzantine nodes participate.
 func TestFidelitiesAgreeOnAttacks(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for i, name := range attack.Attacks() {
 		rule := rulesAgainstFour[i%len(rulesAgainstFour)]
 		rule.F = min(rule.F, 2)

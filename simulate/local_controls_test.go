@@ -169,7 +169,7 @@ choir.serve({"w": [0], "own": [0]})`)
 }
 
 func TestTaskStateKeepsAnOptimiser(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	x := withTrainer(t, withControls(), "torch", `
 import choir, numpy, torch
 @choir.trainer

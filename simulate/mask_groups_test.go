@@ -56,7 +56,7 @@ func TestFidelitiesAgreeOnMasks(t *testing.T) {
 
 // Both fidelities agree for each kind of training that secure aggregation supports.
 func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for name, change := range map[string]func(*testing.T, *Experiment){
 		"chacha20, 8 bits": func(_ *testing.T, x *Experiment) {
@@ -128,7 +128,7 @@ func (s stopAt) Handle(_ context.Context, r slog.Record) error {
 // One of two groups loses too many members. In both fidelities, the model includes only the other
 // group's updates.
 func TestFidelitiesAgreeOnLostGroups(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	x := vanishing(t, 76, 1, .5)
 	sameModels(t, x, RunConfig{Seed: 6})

@@ -51,7 +51,7 @@ func TestTheCodecLeavesSharedNoiseExact(t *testing.T) {
 }
 
 func TestFidelitiesAgreeOnRotatedKinds(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for name, change := range map[string]func(*testing.T, *Experiment){
 		"nodes leave": func(_ *testing.T, x *Experiment) { x.Fleet.Dropout = .25 },

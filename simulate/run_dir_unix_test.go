@@ -173,7 +173,7 @@ func brokenRun(name string) (Experiment, RunConfig) {
 // A run in system fidelity is killed or stopped during rounds in which some updates have already
 // been counted. After resuming, it gives the same models and results as an uninterrupted run.
 func TestSystemResumes(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	if when := os.Getenv(killedRun); when != "" {
 		runUntilKilled(t, when)
 	}

@@ -257,7 +257,7 @@ func withExample(t *testing.T, name string, rate float64) Experiment {
 }
 
 func TestExamplesLearnWithAnyNumberOfWorkers(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	segmentation := withExample(t, "segmentation", .5)
 	segmentation.Partition.Kind = "dirichlet"
 	segmentation.Data = dataset.DataSettings{Name: dataset.TrainerName, Label: "shape",

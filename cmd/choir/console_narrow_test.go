@@ -19,7 +19,7 @@ import (
 // No console page and no privacy report scrolls horizontally on a phone, either as a whole or in
 // any element, whether there are few nodes or many.
 func TestPagesFitATelephone(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	for _, nodes := range []int{3, 500} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			b, f := openTab(t), newTroubledFleet(t, nodes)
@@ -56,7 +56,7 @@ func TestPagesFitATelephone(t *testing.T) {
 
 // Pages do not grow with the number of nodes, alerts or runs, even with names of maximum length.
 func TestPagesOfALargeFleetAreShort(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	b, f := openTab(t), newTroubledFleet(t, 5000)
 	f.overview.Concerns = slices.Repeat(f.overview.Concerns, 100)
 	job := f.overview.Models[0].Job

@@ -56,7 +56,7 @@ const (
 // than running rounds. CHOIR_TEST_PRIVACY adds privacy settings to the job, each preceded by a
 // comma.
 func TestDailyPrivateJob(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	var private, plain *daily
 	t.Run("job", func(t *testing.T) {
 		t.Run("private", func(t *testing.T) {

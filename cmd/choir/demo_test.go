@@ -97,7 +97,7 @@ func TestDemoJSON(t *testing.T) {
 // the model has barely trained, so its student fails the quality gate. The other results are still
 // present, and failover is a JSON object although no coordinator was killed.
 func TestDemoFails(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	dir := filepath.Join(t.TempDir(), "kept")
 	out, errs, code := choir(t, "demo", "--rounds", "1", "--nodes", "100", "--seed", "2", "--no-kill",
 		"--coordinators", "1", "-o", "json", "--keep", dir)

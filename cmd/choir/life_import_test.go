@@ -185,7 +185,7 @@ func TestImportedModelTrainsOn(t *testing.T) {
 // A job with default settings stops early by itself. Its frozen layers cross a slow connection only
 // once, not in every round.
 func TestFrozenLayersSpareASlowLine(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	withImportedModel(t, func(l *life) {
 		line := &l.shops[0].line

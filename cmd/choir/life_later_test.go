@@ -24,7 +24,7 @@ func (l *life) later(s *lifeShop) *node.LaterEvaluation {
 // rows badly until they have trained on them, and the metrics must be computed before that
 // training.
 func TestModelsAreComparedOnRowsThatCameAfterThem(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
 		odd.alone = true
 		l.reconfigure(odd, "serve_worse: true")

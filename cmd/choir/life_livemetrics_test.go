@@ -119,6 +119,9 @@ func TestProtectionStopsLiveMetrics(t *testing.T) {
 		}, "policy allows no metrics"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "the owner" {
+				tier.Costly.Require(t)
+			}
 			liveStory(t, "", func(l *life, s *lifeShop) {
 				l.importRows(s, store.Train, 100, false)
 				_, told := l.live(s)

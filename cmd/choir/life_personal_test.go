@@ -160,6 +160,9 @@ func TestAPersonalModelGoesWithItsRows(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "a customer" {
+				tier.Costly.Require(t)
+			}
 			personalStory(t, "", func(l *life, odd *lifeShop) {
 				l.reconfigure(odd, resting())
 				l.wantAnswer(odd, "personal") // the personal model was saved
@@ -201,7 +204,7 @@ func TestAPersonalModelGoesWithItsTableOrRelease(t *testing.T) {
 }
 
 func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	personalStory(t, "every: 1h\npersonalise: false", func(l *life, _ *lifeShop) {
 		shop := l.shops[1]
 		text, err := os.ReadFile(l.path("job.yaml"))

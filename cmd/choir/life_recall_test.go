@@ -216,7 +216,7 @@ func TestRestoreUndoesNoRecall(t *testing.T) {
 // A recall ends a canary, and any job that trains from the recalled model. A recurring job
 // continues from the replacement release. A release of a halted job is never used as a replacement.
 func TestRecallAndJobs(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
@@ -287,7 +287,7 @@ func TestACanaryAfterARecallRaisesAnAlert(t *testing.T) {
 // A recall reaches nodes that were off or revoked, even if the root is rotated before they return.
 // After the rotation, a user needs a certificate from the new root to order a recall.
 func TestRecallAndRotation(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for name, flags := range map[string]string{"kept": "", "retired": "--retire-old"} {
 		t.Run(name, func(t *testing.T) {

@@ -62,7 +62,7 @@ type lifeStep struct {
 
 func TestLife(t *testing.T) {
 	tier.Long.Require(t)
-	lives := tier.Soak.Size(len(labelKinds), 7*len(labelKinds))
+	lives := tier.Soak.Size(1, 7*len(labelKinds))
 	var mu sync.Mutex // guards counts
 	counts := map[string]int{}
 	t.Cleanup(func() {

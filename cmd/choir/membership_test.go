@@ -217,7 +217,7 @@ func TestMembershipOneOfFourLeaves(t *testing.T) {
 }
 
 func TestMembershipOneOfThreeLeaves(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 3, func(c *chain) {
 		c.leave("n3")
 		time.Sleep(chainEvery)
@@ -233,7 +233,7 @@ func TestMembershipOneOfThreeLeaves(t *testing.T) {
 }
 
 func TestMembershipOneLeavesAndOneIsRestored(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 4, func(c *chain) {
 		c.on(c.parties["n3"], true, "", "data backup ./backup")
 		c.parties["n3"].stop()
@@ -250,7 +250,7 @@ func TestMembershipOneLeavesAndOneIsRestored(t *testing.T) {
 
 // A paused job has missed the regrouping for one party when the next one joins.
 func TestMembershipAPausedJobCatchesUp(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 3, func(c *chain) {
 		c.choir("job pause trees")
 		c.join("n4")
@@ -264,7 +264,7 @@ func TestMembershipAPausedJobCatchesUp(t *testing.T) {
 }
 
 func TestMembershipAnAbsenceInMidRun(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 4, func(c *chain) {
 		counted := func() (n uint64) {
 			for _, p := range c.status(c.parties["n4"]).Jobs {
@@ -303,7 +303,7 @@ func TestMembershipAnAbsenceInMidRun(t *testing.T) {
 }
 
 func TestMembershipRegroupingWithoutAnOfflineMember(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 4, func(c *chain) {
 		c.parties["n1"].stop()
 		time.Sleep(2 * time.Minute)
@@ -317,7 +317,7 @@ func TestMembershipRegroupingWithoutAnOfflineMember(t *testing.T) {
 }
 
 func TestMembershipARunThatCannotBeEvaluatedWaitsForItsRetry(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		for _, s := range shops(n1, m.machine("n2"), m.machine("n3")) {
@@ -369,7 +369,7 @@ func TestMembershipStalePinsRaiseOneSteadyAlert(t *testing.T) {
 
 // With four parties, each still has enough pinned peers, so the restored one takes part at once.
 func TestMembershipStalePinsDoNotStopALargerSet(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 4, func(c *chain) {
 		n1, n2, n3, n4 := c.parties["n1"], c.parties["n2"], c.parties["n3"], c.parties["n4"]
 		c.write("peers", "%s", n1.fingerprint+n2.fingerprint+n3.fingerprint+n4.fingerprint)
@@ -405,7 +405,7 @@ func TestRunsOfMaskedJobsAndRecommendersHaveMetricsAndCharts(t *testing.T) {
 
 // A new network waits for one complete set's statistics. A newcomer is no reason to regroup.
 func TestMembershipANewNetworkWaitsOnlyForAbsentMembers(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 4, func(c *chain) {
 		for _, job := range chainJobs {
 			c.choir("job stop %s", job)

@@ -75,7 +75,7 @@ func TestMovesKeepFixedSetsAndPins(t *testing.T) {
 }
 
 func TestRestoredCoordinatorsRecordAMoveAgain(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		m.maskedParties(n1)
@@ -91,7 +91,7 @@ func TestRestoredCoordinatorsRecordAMoveAgain(t *testing.T) {
 }
 
 func TestMoveDuringEachStepOfAMaskedRound(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for _, step := range []string{"keys", "shares", "input", "confirm", "unmask"} {
 		moveShop(t, "", func(m *removal, n1 *lifeShop) {
@@ -110,7 +110,7 @@ func TestMoveDuringEachStepOfAMaskedRound(t *testing.T) {
 }
 
 func TestMoveOfARevokedNodeNeedsARegroupingAndNewPins(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		all := m.maskedParties(n1)

@@ -146,7 +146,7 @@ func (m *removal) addCustomers(s *lifeShop) {
 
 // The shop moves again and again. In the nth move, both sides are killed at their nth event.
 func TestMoveSurvivesAKillAtEveryStep(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.train(2, "", shops(n1), n1)

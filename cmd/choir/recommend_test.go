@@ -74,7 +74,7 @@ func itemNetwork(rate float64) string {
 }
 
 func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	inShops(t, func(l *life) {
 		for i, how := range []string{"counts", "neural", "both"} {

@@ -51,7 +51,7 @@ func TestAReplayDraftsTheSchemaOfTry(t *testing.T) {
 
 // A brand that arrives in the second half decides the label. A deployed job would not know it.
 func TestAReplayDoesNotKnowLaterCategories(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	rows := "day,brand,weight,late\n"
 	for i := range 1200 {

@@ -55,6 +55,11 @@ func TestLongScripts(t *testing.T) {
 	runScripts(t, "long")
 }
 
+func TestCostlyScripts(t *testing.T) {
+	tier.Costly.Require(t)
+	runScripts(t, "costly")
+}
+
 func TestProgramScripts(t *testing.T) {
 	tier.Programs.Require(t)
 	runScripts(t, "programs")
@@ -68,7 +73,7 @@ func TestLimitScripts(t *testing.T) {
 // A script's directory determines its test tier, so every script must be in one of the directories
 // above and must not skip itself.
 func TestEveryScriptBelongsToATier(t *testing.T) {
-	known := regexp.MustCompile(`^(unit|long|programs|limits)/[^/]+\.txtar$`)
+	known := regexp.MustCompile(`^(unit|long|costly|programs|limits)/[^/]+\.txtar$`)
 	skips := regexp.MustCompile(`(?m)^(\[.*\] )?(skip|stop)( |$)`)
 	scripts := os.DirFS("testdata/script")
 	err := fs.WalkDir(scripts, ".", func(name string, d fs.DirEntry, err error) error {

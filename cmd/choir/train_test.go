@@ -33,7 +33,7 @@ func trainAndMeasure(t *testing.T, args ...string) (done parts) {
 
 // Central training reaches the required AUC on the test split of the built-in data.
 func TestCentralShoppers(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, floor := range map[string]float64{"logistic": .912, "mlp": .925, "svm": .90} {
 		rate := map[string]string{"logistic": "0.05", "mlp": "0.05", "svm": "0.01"}[name]
 		for seed := 1; seed <= 3; seed++ {

@@ -145,7 +145,7 @@ func TestABacktestCanBeClearlyWorse(t *testing.T) {
 }
 
 func TestABacktestSurvivesRestarts(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		s.importShift(10)
 		for _, name := range s.Nodes() {
@@ -218,7 +218,7 @@ func TestJobsWithoutABacktest(t *testing.T) {
 
 // An update in the middle of a backtest must not let its model into a release.
 func TestAnUpdateDuringABacktest(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, keeps := range map[string]bool{"goes on": true, "gives way to choir try": false} {
 		t.Run(name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {

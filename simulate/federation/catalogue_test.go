@@ -18,7 +18,7 @@ import (
 // many rounds: once as the schema and once in the first model. This holds even if the node restarts
 // during the download and again between rounds.
 func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := shopsWithCatalogue(t, 8192)

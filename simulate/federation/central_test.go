@@ -29,7 +29,7 @@ func (f *deviceFleet) wantOneAdmissionEach() {
 }
 
 func TestCentralNoiseSurvivesAFailover(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withDevices(t, 3, visits(t), func(f *deviceFleet) {
 		f.installVisitors(9)
 		reply := f.submitFile("job", centralNoise+"rounds: 2\ngoal: 4")

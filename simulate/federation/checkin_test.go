@@ -18,7 +18,7 @@ import (
 const plainUpdates = "privacy: {updates: plain}\nstudent: {name: none}\n"
 
 func TestRoundsReachTheirGoalFromPassingDevices(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withDevices(t, 3, visits(t), func(f *deviceFleet) {
 		f.installVisitors(24)
 		f.submitFile("visits", plainUpdates+"rounds: 3\ngoal: 10\nminimum_validation_rows: 40")
@@ -132,7 +132,7 @@ func TestDevicesTakeTurns(t *testing.T) {
 }
 
 func TestRecurringDeviceJobReleasesWithOtherDevices(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withDevices(t, 1, visits(t), func(f *deviceFleet) {
 		f.installVisitors(24)
 		f.submitFile("visits", plainUpdates+"rounds: 2\ngoal: 4\nminimum_validation_rows: 20\nevery: 5m")

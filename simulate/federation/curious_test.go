@@ -174,6 +174,9 @@ func TestCuriousCoordinator(t *testing.T) {
 	for seed := range uint64(tier.Size(1)) {
 		for i, story := range stories {
 			t.Run(fmt.Sprintf("%s, seed %d", story.name, seed), func(t *testing.T) {
+				if i > 0 {
+					tier.Costly.Require(t)
+				}
 				c := &curious{}
 				withShops(t, seed, 1, founders+newcomers, func(*shops) {
 					c.play(story, seed+uint64(i)<<32)

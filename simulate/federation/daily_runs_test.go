@@ -68,7 +68,7 @@ func visitsJob(t *testing.T, schema *schemas.Schema) *choirv1.JobSpec {
 // four the imported labels are wrong, so that day's model is not released. The import is deleted,
 // and day five continues from the released model.
 func TestSevenDaysOfShops(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	schema := visits(t)
 	rng := rand.New(rand.NewPCG(7, 7))

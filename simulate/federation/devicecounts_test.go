@@ -30,7 +30,7 @@ import (
 // The counts of each run equal those of the contributors' pooled rows, although devices restart and
 // resend, the leader dies, and a coordinator loses its blobs.
 func TestDevicesCountEachPairOnce(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	schema, err := schemas.ParseSchema([]byte(`{"name": "purchases", "unit": "purchase",
 		"label": "item", "columns": [
 		{"name": "customer", "kind": "id", "max": 99, "owner": true, "required": true},

@@ -138,7 +138,7 @@ func TestUnapprovedJobLetsDevicesSleep(t *testing.T) {
 }
 
 func TestCentralJobOutOfDevicesReleases(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for absent, name := range []string{"enrolled", "active"} {
 		t.Run(name, func(t *testing.T) {
 			withDevices(t, 1, visits(t), func(f *deviceFleet) {

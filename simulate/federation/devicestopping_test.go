@@ -12,7 +12,7 @@ import (
 // A round has 360 validation rows, so a pool has three rounds. No gain is large enough, so the job
 // stops as soon as it has two pools.
 func TestDeviceJobStopsOnlyAfterEnoughRows(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withDevices(t, 3, visits(t), func(f *deviceFleet) {
 		for range 20 {
 			f.install(datasets.Parts{Train: noisyRows(f.rng, 12, false),

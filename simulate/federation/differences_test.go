@@ -260,7 +260,7 @@ func (s *shops) changeReturns(seed uint64) {
 
 // A job without the column b is clearly worse. No fixed set is complete when it is evaluated.
 func TestTheGateHoldsAWorseMaskedNetwork(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, kind := range []schemas.Kind{schemas.Boolean, schemas.Category, schemas.Numeric} {
 		t.Run(string(kind), func(t *testing.T) {
 			withShops(t, 1, 1, 4, func(s *shops) {
@@ -295,7 +295,7 @@ func TestTheGateHoldsAWorseMaskedNetwork(t *testing.T) {
 // A release that no complete set has measured shows the metrics of the last one that was. A run
 // from scratch keeps its statistics.
 func TestAMaskedNetworkWithoutACompleteSet(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 2, 1, 4, func(s *shops) {
 		s.submitNetwork(s.cfg.Schema, withMasks, func(d *job.Description) {
 			d.Every = 3 * time.Minute
@@ -356,7 +356,7 @@ func TestAFailedSumOfDifferencesIsRetried(t *testing.T) {
 }
 
 func TestAMaskedJobMakesItsOwnBacktest(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, change := range map[string]func(*job.Description){
 		"trees":   treesOf(40),
 		"network": func(d *job.Description) { d.Rounds = 20 },
@@ -393,7 +393,7 @@ func TestNodesWithoutValidationRowsBlockNoMaskedRelease(t *testing.T) {
 
 // With 70 nodes, there are two groups. A variant without nine tenths of its weights fails its gate.
 func TestDifferencesAreSummedOverGroups(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 5, 1, 70, func(s *shops) {
 		s.submitNetwork(s.cfg.Schema, withMasks, func(d *job.Description) {
 			d.Every = 0
@@ -418,7 +418,7 @@ func TestDifferencesAreSummedOverGroups(t *testing.T) {
 
 // A stored job waits for its set. An update ends that, but a restart still needs new statistics.
 func TestAStoredMaskedJobAdoptsDifferences(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 6, 1, 4, func(s *shops) {
 		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, smallNetwork, withMasks)})
 		runs := s.afterTrials(s.endedRun("job", 1).Number)

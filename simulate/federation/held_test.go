@@ -88,7 +88,7 @@ func untrained(d *job.Description) {
 
 // A recurring job without a release of its own may never get one, so a person must decide.
 func TestTheHeldModelOfANewRecurringJobRaisesAnAlert(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, c := range map[string]struct {
 		channels int
 		change   func(*job.Description)
@@ -120,7 +120,7 @@ func (s *shops) controlSecond(action string, rounds uint64) error {
 }
 
 func TestRecallingAHeldModelEndsItsJob(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, c := range map[string]struct {
 		every    time.Duration
 		trainsOn bool // whether the job trains further before the recall

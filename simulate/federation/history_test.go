@@ -146,7 +146,7 @@ func TestJobsLearnFromHistoryAndNoIDLeaves(t *testing.T) {
 
 // The trees forecast relative to the node's level, so they follow it beyond all training rows.
 func TestMaskedTreesFollowTheLevelOfTheNode(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		series := func(oldest, newest, level int) string {
 			csv := paymentHeader
@@ -266,7 +266,7 @@ func TestRemovedRowsLeaveEveryHistory(t *testing.T) {
 }
 
 func TestHistoryRaisesNoFalseAlert(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.importPayments(20, 30, 21) // too few rows for a drift reference of the node's own
 		s.send(s.fromFiles())
@@ -307,7 +307,7 @@ func withNodeChecks(s *shops, cfg *FederationConfig) {
 
 // Each series is a random walk, so a longer horizon, or no history, gives a much worse model.
 func TestUpdatesOfHistoryAreServed(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	forecast := func(horizon string) string {
 		return `"history": {"by": ["terminal"], "step": "1d", "horizon": "` + horizon + `"}`
 	}

@@ -88,7 +88,7 @@ func (f *deviceFleet) evaluatedRows() (rows []int64) {
 }
 
 func TestMaskedDevicesAddUpSumsAcrossAFailover(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withDevices(t, 3, visits(t), func(f *deviceFleet) {
 		f.installVisitors(21)
 		check := f.watchUploads()
@@ -127,6 +127,9 @@ func TestMaskedDevicesVanishAtEveryStep(t *testing.T) {
 	tier.Long.Require(t)
 	for _, step := range []string{"keys", "shares", "input", "confirm", "unmask"} {
 		t.Run(step, func(t *testing.T) {
+			if step != "input" {
+				tier.Costly.Require(t)
+			}
 			withDevices(t, 1, visits(t), func(f *deviceFleet) {
 				f.installVisitors(14)
 				check, leader := f.watchUploads(), f.Leader(f.t.Context())

@@ -62,7 +62,7 @@ func (s *shops) importVisits(name string) {
 }
 
 func TestTrainingWaitsForAPartysRows(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, protect := range map[string]func(*job.Description){
 		"plain": func(*job.Description) {}, "masked": withMasks,
 	} {
@@ -162,7 +162,7 @@ func TestARunWaitsForItsFixedSet(t *testing.T) {
 
 // The labels become random, which no run can learn, and then return to their rule.
 func TestAMaskedJobIsMonitored(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	visits := func(s *shops, random bool) {
 		for _, name := range s.Nodes() {
 			file := bytes.NewBufferString("x,z,bought\n")

@@ -90,7 +90,7 @@ func (s *shops) amountOf(brand string) float64 {
 }
 
 func TestProposedBrandsAreServedAfterOneRun(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, family := range map[string]func(*job.Description){
 		"trees":   func(d *job.Description) { withTrees(d); d.Architecture.Rate = .5 },
 		"network": func(d *job.Description) { d.Architecture.Name = "mlp" },
@@ -118,7 +118,7 @@ func TestProposedBrandsAreServedAfterOneRun(t *testing.T) {
 }
 
 func TestAProposalOverASlowConnectionLastsUntilTheRun(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	const every = 2 * time.Hour // longer than coordinators keep an unconfirmed report
 	withShops(t, 1, 1, 2, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 300 * time.Millisecond})
@@ -133,7 +133,7 @@ func TestAProposalOverASlowConnectionLastsUntilTheRun(t *testing.T) {
 }
 
 func TestUpdatesCannotLoseProposedValuesByAccident(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, padding := range map[string]int{"inline": 0, "blob": 300} {
 		t.Run(name, func(t *testing.T) {
 			withShops(t, 1, 1, 2, func(s *shops) {
@@ -196,7 +196,7 @@ func TestGuardProposalsNeedTermsAndConsent(t *testing.T) {
 
 // The job's runs are so short that a model from scratch loses to the served one.
 func TestShortRunsKeepUpWithATrickleOfValues(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		s.send(s.fromFiles(withTrees,
 			func(d *job.Description) { d.Rounds, d.Architecture.Rate = 2, .05 }))

@@ -79,7 +79,7 @@ func TestQuerySurvivesKilledLeader(t *testing.T) {
 // Queries that run alongside a job cause it to lose no updates. They do not wait for a node that
 // declines or is offline, and they do not appear in the list of jobs.
 func TestManyQueriesBesideAJob(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.StopNode(NodeName(3))
 		time.Sleep(time.Minute)

@@ -120,7 +120,7 @@ func TestARecurringJobOutlastsABadLine(t *testing.T) {
 		})
 	})
 	t.Run("masked", func(t *testing.T) {
-		tier.Long.Require(t)
+		tier.Costly.Require(t)
 		withShops(t, 1, 1, 3, func(s *shops) {
 			s.submitMasked("job", 1, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 				a.Architecture.Hidden = []int{200, 200}

@@ -95,6 +95,9 @@ func TestTheGateHoldsAWorseModelOfANewJob(t *testing.T) {
 		"fewer columns":          {withoutChannel, func(*job.Description) {}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "older draft" {
+				tier.Costly.Require(t)
+			}
 			withShops(t, 1, 1, 2, func(s *shops) {
 				s.train("first", channels(8))
 				s.serves(far, 1, time.Minute)
@@ -129,7 +132,7 @@ func TestTheGateHoldsAWorseModelOfANewJob(t *testing.T) {
 // A leaky model never beats the job update that repairs it. A new job may ignore the column for
 // another reason, so it is compared until the leaky release is gone.
 func TestTheGateIgnoresAReleaseThatReadsALateColumn(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 2, 1, 2, func(s *shops) {
 		s.train("job", channels(8), daily)
 		repaired := channels(8)
@@ -187,7 +190,7 @@ func TestTheGateAnnouncesAndHoldsAnIncomparableModel(t *testing.T) {
 
 // Two jobs that differ only in their seed, or in their family, are equally good.
 func TestTheGateRarelyHoldsAnEquallyGoodModel(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	const seeds, maxHolds = 40, 2
 	held := make([]bool, seeds)
 	t.Run("seeds", func(t *testing.T) {

@@ -235,7 +235,7 @@ func changingJobs() []changingJob {
 }
 
 func TestJobBeginsFromScratchAfterAChange(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, c := range changingJobs() {
 		t.Run(c.name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
@@ -260,7 +260,7 @@ func TestJobBeginsFromScratchAfterAChange(t *testing.T) {
 
 // The leader dies in the statistics round of a trial.
 func TestRunFromScratchOutlastsItsLeader(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	var k *LeaderKill
 	withShops(t, 1, 3, 3, func(s *shops) {
 		k.Attach(s.Federation)
@@ -285,7 +285,7 @@ func TestRunFromScratchOutlastsItsLeader(t *testing.T) {
 // A restore from backup loses two masked runs. Nodes decline to reuse those round numbers, so the
 // job must skip them.
 func TestMaskedRunsGoOnAfterARestore(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.forgotten = func(r audit.Receipt) bool { return r.Round > 5 && r.Round < 100 }
 		c := changingJobs()[1]

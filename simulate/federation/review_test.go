@@ -37,6 +37,9 @@ func TestEveryKindOfJobIsReviewed(t *testing.T) {
 	} {
 		for _, updates := range []string{"plain", "masked"} {
 			t.Run(name+", "+updates, func(t *testing.T) {
+				if name != "network" {
+					tier.Costly.Require(t)
+				}
 				withShops(t, 1, 1, 3, func(s *shops) {
 					s.wantReview(c.settings, updates == "masked")
 				}, c.rows)

@@ -80,7 +80,7 @@ func (s *shops) serveNew(name string, changes ...func(*job.Description)) {
 
 // Release 2 is good for three days, and then fails.
 func TestARollbackRestoresTheHeadlineButKeepsTheQualityAlert(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	var days calendar
 	withShops(t, 1, 1, 2, func(s *shops) {
 		s.serveNew("first", withFewTrees)
@@ -105,7 +105,7 @@ func TestARollbackRestoresTheHeadlineButKeepsTheQualityAlert(t *testing.T) {
 // Nodes have measured only release 1. Neither a model that is released despite the gate nor the
 // rollback from it shows that the failure is over.
 func TestAKnownFailureOutlastsAForcedReleaseAndItsRollback(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		s.serveNew("first")
 		s.reportOutcomes(true)

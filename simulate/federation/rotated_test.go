@@ -35,7 +35,7 @@ func (s *shops) rotatedRounds() (rounds []uint64) {
 // The model is as large as the 2NN. The test counts everything that a node sends in a round: keys,
 // shares, evaluations, envelopes, polls and TLS overhead.
 func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	const width = 444
 	const float32Bytes = 4 * (width*width + 4*width + 1) // without the first layer's weights
 	withShops(t, 1, 1, 10, func(s *shops) {

@@ -82,7 +82,7 @@ func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 // eventually. A node misses a round with probability 0.57, so the test fails by accident, with one
 // of the 15 nodes missing every round, about once in five million runs.
 func TestSampledCohortsEvaluate(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 15, func(s *shops) {
 		s.submitMasked("job", 30, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
 			spec.Publish, spec.Goal, spec.OverSelectionPercent = "", 6, 30

@@ -121,7 +121,7 @@ func (s *shops) files(pattern string) []string {
 const fifteenth = modelBytes / 15
 
 func TestNodesGetDifferences(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		j := s.adaptive(wide, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
 		j.wantDown("round 2", 1, fifteenth)
@@ -284,7 +284,7 @@ func TestMaskedNodesGetDifferences(t *testing.T) {
 
 // A restart while a node downloads a chain of differences costs few extra bytes.
 func TestChainResumes(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		j := s.adaptive(wide, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
 		j.miss(4)
@@ -327,7 +327,7 @@ func TestSecondAttemptFetchesNothing(t *testing.T) {
 // After the first round, a round with a million parameters takes at most ten seconds at 256 kbit/s
 // up and 1 Mbit/s down. Time is virtual, so only transfers and round trips count.
 func TestMillionParametersOnASlowLine(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		const size = 4 * 1000 * 1005
 		j := s.adaptive(1000, func(a *fedavg.Settings, spec *choirv1.JobSpec) {

@@ -135,7 +135,7 @@ func TestOneVisitCarriesOutARecall(t *testing.T) {
 
 // A visit transfers at most 80 kB, which is less than the model, an update or the release.
 func TestTransfersResumeAcrossVisits(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withDevices(t, 1, visits(t), func(f *deviceFleet) {
 		f.installVisitors(2)
 		for _, p := range f.phones {

@@ -26,7 +26,7 @@ const (
 // disconnections and outages. A job without a round duration must include every shop in every
 // round, and all shops must serve its release. A masked job runs afterwards.
 func TestFleetsOnPoorLines(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for i := range tier.Size(3) {
 		seed := 1 + testseed.Of(t) + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -81,7 +81,7 @@ func TestTransfersResumeAfterCuts(t *testing.T) {
 // A node that is stopped or killed during each transfer stays in its round, and resumes the
 // transfer where it left off.
 func TestTransfersResumeAfterRestarts(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, killed := range []bool{false, true} {
 		t.Run(fmt.Sprint("killed ", killed), func(t *testing.T) {
 			withShops(t, 1, 3, 3, func(s *shops) {
@@ -252,7 +252,7 @@ func TestUploadResumesAfterASilentCut(t *testing.T) {
 
 // A slow node stays in its round no matter which coordinator dies.
 func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 64, RoundTrip: time.Second})
 		for _, name := range s.Coordinators() {

@@ -24,7 +24,7 @@ func (s *shops) writePeers(file string, names ...string) {
 }
 
 func TestStatusNamesAStalePin(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, family := range map[string]func(*job.Description){
 		"network": func(*job.Description) {}, "trees": withTrees,
 	} {
@@ -51,7 +51,7 @@ func TestStatusNamesAStalePin(t *testing.T) {
 }
 
 func TestAnUnevaluatedFirstRunStartsOver(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for name, family := range map[string]func(*job.Description){
 		"network": func(*job.Description) {}, "trees": withTrees,
 	} {

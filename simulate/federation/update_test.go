@@ -192,7 +192,7 @@ func (s *shops) reportsItsError(status *choirv1.JobStatus) {
 // The first schema excludes the days with an offer. After the schema is widened, those days make
 // the old model lose the comparison. Later, the offers grow beyond the last bin of the trees.
 func TestUpdateTakesAWiderLabel(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	mlp := func(d *job.Description) { d.Architecture.Name = "mlp" }
 	exact := func(d *job.Description) { withTrees(d); d.Architecture.Rate = 1 }
 	for name, c := range map[string]struct {

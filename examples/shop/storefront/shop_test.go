@@ -71,7 +71,7 @@ func (v *visitor) expect(section string, anyOf ...string) {
 }
 
 func TestShopWithARealNode(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	program.TrackSources(t, "choir.example/cmd/choir")
 	n, stop, err := startFederation(t.Context(), t.TempDir(), tier.Setting("BINARY"), 1)
 	if err != nil {

@@ -148,6 +148,9 @@ func TestLateRowsDecideTheDraft(t *testing.T) {
 		"invalid bytes":   {setAt(lateRow, "category", "h\xffts"), false},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "category" && name != "decimal comma" {
+				tier.Costly.Require(t)
+			}
 			file := longOrders(1, c.change)
 			for _, files := range [][][]byte{{file}, {file, longOrders(2, nil)}} {
 				want, _, wantErr := draftLong(false, 0, files...)

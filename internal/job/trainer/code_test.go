@@ -428,7 +428,7 @@ func TestStaleBytecodeNeverRuns(t *testing.T) {
 
 // Each trainer predicts 6, and its saved copy still does after the owner has changed the code.
 func TestSavedCodeRunsWhereItWasInstalled(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	const serve = `
 import choir, net

@@ -83,7 +83,7 @@ func TestCorrectionOnceForEachStep(t *testing.T) {
 }
 
 func TestIgnoredCorrectionFailsTheRound(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	train := loops(t)
 	for loop, want := range map[string]string{

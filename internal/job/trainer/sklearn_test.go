@@ -40,6 +40,9 @@ func TestTrainerOfScikitLearn(t *testing.T) {
 			"--features 2", []int{2}, 1},
 	} {
 		t.Run(c.estimator+c.loss, func(t *testing.T) {
+			if c.loss != "logistic" {
+				tier.CostlyPython.Require(t)
+			}
 			t.Parallel()
 			command, start := python.Packaged(t, t.TempDir(), "sklearn", estimators+c.estimator+")",
 				strings.Fields(c.flags)...)
@@ -102,7 +105,7 @@ func learnable(features, outputs int, loss string) (x, y []float32) {
 }
 
 func TestEstimatorsThatDoNotFitNameTheFix(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	command, start := python.Packaged(t, t.TempDir(), "sklearn",
 		estimators+"eval(os.environ.get('ESTIMATOR', 'SGDClassifier()')))", "--features", "5")

@@ -106,7 +106,7 @@ func TestTrainerGetsTexts(t *testing.T) {
 }
 
 func TestTrainerOfPyTorchGetsTexts(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "torch",
 		"import torch"+strings.Replace(reading, `{"w": [1]}`, "torch.nn.Linear(1, 1)", 1))

@@ -50,7 +50,7 @@ choir.serve(net)
 `
 
 func TestTiedTensorsAndFrozenStatisticsStay(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "torch", tied)
 	p, _ := opened(t, Config{Command: command}, model.Architecture{Model: start})
@@ -121,7 +121,7 @@ func TestStartOutlastsARequest(t *testing.T) {
 
 // Current PyTorch fails like this if the onnx package is missing.
 func TestSavingNeedsNoONNX(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, torch

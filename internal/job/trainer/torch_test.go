@@ -49,7 +49,7 @@ func startOf(t *testing.T, a model.Architecture) *model.Model {
 }
 
 func TestRequiresGradDecidesWhatTravels(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	_, start := python.Trainer(t, t.TempDir(), "torch", variants+`
 net = Net()
@@ -77,7 +77,7 @@ save("gradientless", net.requires_grad_(False))`)
 // A graph is marked only if its predictions match the trainer's. If the first layer is Linear, no
 // example input is needed.
 func TestGraphsAreMarked(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	_, start := python.Trainer(t, t.TempDir(), "torch,onnx", variants+`
 save("example", Net(), x)

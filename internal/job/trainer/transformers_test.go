@@ -54,7 +54,7 @@ choir.serve(net)
 // The standard peft classifier trains, and peft can load the export. The base model is still
 // checked.
 func TestTrainerOfPeftClassifier(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "peft,transformers", classifier)

@@ -113,10 +113,11 @@ func rank(all []candidate, change *nearness.Change) ([]candidate, error) {
 // isWorthRunning asks for more evidence the slower a test is. Scripts need the least, because they
 // are the only tests of many commands, and import nothing that would relate them to a package.
 func (c candidate) isWorthRunning() bool {
+	costly := c.required == tier.Costly || c.required == tier.CostlyPython
 	switch {
 	case c.always || c.edited:
 		return true
-	case c.required != "" && c.required.Tier() == tier.Full:
+	case c.required != "" && c.required.Tier() == tier.Full && !costly:
 		return false
 	case c.scripts != "":
 		return c.score >= nearness.Faint

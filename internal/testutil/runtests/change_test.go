@@ -51,6 +51,17 @@ func TestChangeRunsTheEditedScriptAndNoSweep(t *testing.T) {
 		"1 passed, 1 failed, 0 skipped")
 }
 
+func TestChangeRunsACostlyTestThatIsNear(t *testing.T) {
+	tier.Programs.Require(t)
+	c := inChangedModule(t, `
+		func TestVariant(t *testing.T) { tier.Costly.Require(t); t.Error("wrong") }`)
+	environment := strings.Join(os.Environ(), "\x00")
+	if err := os.WriteFile(c.cache+"/costly", []byte(environment), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.wantLines(c.checkChange(errFailed, "-suites", c.cache), "--- FAIL: m/a TestVariant")
+}
+
 func TestChangeRunsOnlyTheOfferedSuites(t *testing.T) {
 	tier.Programs.Require(t)
 	c := inChangedModule(t, `

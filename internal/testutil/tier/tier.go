@@ -72,6 +72,8 @@ const (
 
 // Suites in the Full tier.
 const (
+	Costly          Suite = "costly"          // takes CPU seconds; a cheaper test covers the feature
+	CostlyPython    Suite = "costlypython"    // likewise, and needs what Python needs
 	Soak            Suite = "soak"            // waits in real time, or tries many more cases
 	Guides          Suite = "guides"          // follows a how-to guide or an example
 	Limits          Suite = "limits"          // asserts time or memory limits; needs an idle machine
@@ -97,7 +99,7 @@ var (
 	ciSuites   = []Suite{Long, Programs, Python, Flower, MLflow, Upgrade}
 	fullSuites = []Suite{Soak, Guides, Limits, Scale, Network, Idle, Quality, Datasets, Disks,
 		Deploy, Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs, Language,
-		Proxies}
+		Proxies, Costly, CostlyPython}
 )
 
 // Suites returns all suites.

@@ -133,7 +133,7 @@ func TestAModelFollowsItsRows(t *testing.T) {
 }
 
 func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withShop(t, Config{Personalise: new(true)}, func(s *shop) {
 		s.add(300)
 		time.Sleep(10 * day)

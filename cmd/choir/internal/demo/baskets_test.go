@@ -8,7 +8,7 @@ import (
 
 // runDemo also checks the recount of the masked sums.
 func TestRecommendDemoEvaluatesWhatNodesServe(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	r := runDemo(t, func(c *DemoConfig) {
 		c.Name, c.Nodes, c.Rounds = "recommend", 3, 1
 		c.Masked, c.Kill, c.Coordinators = true, false, 1

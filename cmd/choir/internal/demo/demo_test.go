@@ -87,7 +87,7 @@ func TestFailover(t *testing.T) {
 
 // The seed alone determines the model, for any number of coordinators and even if a leader dies.
 func TestSeedDecidesTheModel(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	var mu sync.Mutex
 	results := map[string]*DemoResult{}

@@ -10,7 +10,7 @@ import (
 
 // One shop raises its fares, so that no model fits all shops. The others follow a day later.
 func TestStatusMonitorsAMaskedRegression(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	tell(t, 3, yearSchema("car, van"), "privacy: {updates: masked}", func(s *story) {
 		s.sell("car", 22)
 		s.pass()

@@ -110,7 +110,7 @@ func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
 
 // Node certificates are valid for a week, and those of other in-process federations for a month.
 func TestRowsArriveForLongerThanCertificatesLast(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := replayVisits(t, visits(36, "yes", "no"), "kind: boolean",
 			"rounds: 1\narchitecture: {name: logistic}", true)

@@ -144,7 +144,7 @@ func TestReplayScoresTheMix(t *testing.T) {
 // Sales rise or fall steadily. Smoothing lags behind the last total, and two stumps cannot catch
 // up.
 func TestFirstForecastIsServedAlthoughItTrailsItsBaseline(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(26 * 366 * Day)
 		text := "at,item,brand,price,offer,sold\n"

@@ -66,7 +66,7 @@ func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
 // row owner. So 5 % of the intervals should exclude 0. If an owner's rows were treated as
 // independent, half would.
 func TestIntervalsHoldTheTruth(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for _, c := range []struct{ nodes, rows, ofOwner int }{{2, 1000, 1}, {40, 50, 1}, {2, 1000, 40}} {
 		rows := make([]int, c.nodes)

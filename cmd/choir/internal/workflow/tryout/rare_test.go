@@ -31,7 +31,7 @@ func TestAModelThatFindsRareClassesBeatsTheBaseline(t *testing.T) {
 }
 
 func TestLeaksOfRareClassesAreNamed(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	r := run(t, orders(t, 1, 700, statuses, func(_ *rand.Rand, amount, refund float64) any {
 		switch {
