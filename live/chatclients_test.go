@@ -36,7 +36,7 @@ choir.serve({"w": [0.0]})
 
 // The openai client and LangChain work with their default settings.
 func TestChatClients(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	interpreter := python.With(t, "openai,langchain_openai")
 	s, _ := withTrainer(t, 1, 1, "json", speller)

@@ -100,7 +100,7 @@ func calibration(t *testing.T, x Experiment, seed uint64) (metrics string, calib
 }
 
 func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	for _, label := range madeUpLabels[:2] {
 		x := label.experiment(t, 6000)

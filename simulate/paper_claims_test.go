@@ -77,7 +77,7 @@ func TestAdaptiveServersAreAhead(t *testing.T) {
 // Li 2022, Table 3: with two labels per node, all strategies perform similarly, except SCAFFOLD,
 // which is better on a smooth task.
 func TestStrategiesWithFewLabels(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	x := claimed()
 	x.Partition = partition.Settings{Kind: "labels", Labels: 2, Nodes: 10}

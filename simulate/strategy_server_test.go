@@ -59,7 +59,7 @@ func TestPythonFedAvgEqualsBuiltIn(t *testing.T) {
 }
 
 func TestPythonStrategyConfiguresClients(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	_, trainer := logisticPair(t)
 	for _, x := range []Experiment{small(), trainer} {
 		external := withPythonStrategy(t, x, `
@@ -197,7 +197,7 @@ func TestPythonStrategyResumesWithState(t *testing.T) {
 }
 
 func TestPythonStrategyFailureLeavesCheckpoint(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	x := withPythonStrategy(t, small(), statefulStrategy+`
 def faulty(function):
     def call(model, *args):

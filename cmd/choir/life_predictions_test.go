@@ -51,7 +51,7 @@ func TestEraseWaitsForAnswers(t *testing.T) {
 // Two nodes cannot erase all of the rows. The officer sees why, the node owners apply the suggested
 // fixes, and the order completes.
 func TestPartialErasuresAreFixed(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		const erase = "privacy erase --owner u7 --context ./olga "

@@ -342,7 +342,7 @@ func TestMembershipARunThatCannotBeEvaluatedWaitsForItsRetry(t *testing.T) {
 }
 
 func TestMembershipStalePinsRaiseOneSteadyAlert(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 3, func(c *chain) {
 		n1, n2, n3 := c.parties["n1"], c.parties["n2"], c.parties["n3"]
 		c.write("peers", "%s", n1.fingerprint+n2.fingerprint+n3.fingerprint)
@@ -387,7 +387,7 @@ func TestMembershipStalePinsDoNotStopALargerSet(t *testing.T) {
 }
 
 func TestRunsOfMaskedJobsAndRecommendersHaveMetricsAndCharts(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	withChain(t, 3, func(c *chain) {
 		time.Sleep(2 * chainEvery)
 		for _, job := range chainJobs {

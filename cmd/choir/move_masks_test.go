@@ -53,7 +53,7 @@ func (m *removal) wantReleases(s *lifeShop, want int) {
 }
 
 func TestMovesKeepFixedSetsAndPins(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		all := m.maskedParties(n1)

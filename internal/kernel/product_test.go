@@ -92,7 +92,7 @@ func (d destination) expect(t *testing.T, what string, want func(i, j int) float
 // expected sums for each depth are computed from those for the previous depth by adding one more
 // term.
 func TestShapes(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	a, b := random(rng, edge*edge), random(rng, edge*edge)
 	onPaths(t, func(t *testing.T) {

@@ -219,7 +219,7 @@ func repaired(file []byte) []byte {
 
 // Every flipped bit is detected, even if a forger recomputes the checksum.
 func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	unwatched(t)
 	f := found(t, 1, "a")

@@ -108,7 +108,7 @@ func (s *shops) switchOn(name string) { s.restart(name, false, 0) }
 // In each period, a third of the nodes is off, and another node fails in one step of a round. Three
 // nodes join later, and one is lost.
 func TestAMaskedNetworkReleasesWhileNodesComeAndGo(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	const periods = 11
 	withShops(t, 1, 1, 15, func(s *shops) {
 		fleet, waiting := slices.Clone(s.Nodes()[:12]), s.Nodes()[12:]
@@ -295,7 +295,7 @@ func TestTheGateHoldsAWorseMaskedNetwork(t *testing.T) {
 // A release that no complete set has measured shows the metrics of the last one that was. A run
 // from scratch keeps its statistics.
 func TestAMaskedNetworkWithoutACompleteSet(t *testing.T) {
-	tier.Costly.Require(t)
+	tier.Long.Require(t)
 	withShops(t, 2, 1, 4, func(s *shops) {
 		s.submitNetwork(s.cfg.Schema, withMasks, func(d *job.Description) {
 			d.Every = 3 * time.Minute

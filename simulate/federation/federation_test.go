@@ -79,7 +79,7 @@ func runJob(t *testing.T, f *Federation, spec *choirv1.JobSpec) *choirv1.JobStat
 // A killed coordinator counts towards the majority again after a restart. The test kills a second
 // coordinator, so that rounds cannot close without the restarted one.
 func TestCoordinatorComesBack(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
 	f := start(t, FederationConfig{Coordinators: 3, Schema: schema, Parts: parts})

@@ -307,7 +307,7 @@ func FuzzTyped(f *testing.F) {
 }
 
 func TestEachByteOfParquetDamaged(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Costly.Require(t)
 	for _, name := range []string{"kinds.parquet", "orders-deltas.parquet", "zone-polars.parquet"} {
 		file := sample(t, name)
 		for i := range file {

@@ -99,7 +99,7 @@ func (w world) play(
 }
 
 func TestASteadyYearRaisesFewAlarms(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	for name, w := range worlds {
 		for _, nodes := range []int{3, 50} {
 			var counts []int

@@ -151,7 +151,7 @@ choir.serve(net)
 // Only the adapter is sent, and peft can load the export. Training can also start from peft's own
 // file, or from a file that uses the module's parameter names.
 func TestTrainerOfPeft(t *testing.T) {
-	tier.Python.Require(t)
+	tier.CostlyPython.Require(t)
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "peft", lora)
