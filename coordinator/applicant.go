@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 // checkApplicant returns an error unless this coordinator reaches the named applicant at the

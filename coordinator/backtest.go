@@ -1,9 +1,9 @@
 package coordinator
 
 import (
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/holdout"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

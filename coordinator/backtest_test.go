@@ -4,9 +4,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

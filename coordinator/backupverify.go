@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 )
 

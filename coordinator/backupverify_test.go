@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

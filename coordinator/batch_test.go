@@ -8,8 +8,8 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/state"
 )
 
 // The leader keeps the sums of its own batches separate until the round is cut. It then merges

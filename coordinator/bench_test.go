@@ -20,9 +20,9 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/encoding/codec"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 )
 
 // A node may have stored its payload in the byte-aligned format before an upgrade. That payload can

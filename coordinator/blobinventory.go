@@ -13,7 +13,7 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )

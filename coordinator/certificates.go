@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 )
 

@@ -15,10 +15,10 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	"choir.example/internal/telemetry/scrape"
 	"choir.example/privacy/seal"
 )

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
-	"choir.example/internal/coordinator/web"
+	"choir.example/internal/consolepages"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -50,7 +50,7 @@ var noUpgrade = map[string]func(*http.Server, *tls.Conn, http.Handler){}
 // console returns the handler of the web console. It authorises the caller on every request,
 // because a connection may outlive the caller's access.
 func (c *Coordinator) console() http.Handler {
-	pages := web.New(c.cfg.Name, consoleSource{c}, c.deps.Log)
+	pages := consolepages.New(c.cfg.Name, consoleSource{c}, c.deps.Log)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, err := c.identify(*r.TLS)
 		if err == nil {
@@ -87,15 +87,15 @@ func (c consoleSource) State(ctx context.Context) (s *state.State, staleErr erro
 }
 
 // Cluster returns the leader and the replica statuses, as GetStatus reports them.
-func (c consoleSource) Cluster(ctx context.Context) (web.Cluster, error) {
+func (c consoleSource) Cluster(ctx context.Context) (consolepages.Cluster, error) {
 	reply, err := operatorsService{Coordinator: c.Coordinator}.GetStatus(ctx,
 		&choirv1.StatusRequest{Unconfirmed: true})
 	if err != nil {
-		return web.Cluster{}, err
+		return consolepages.Cluster{}, err
 	}
-	out := web.Cluster{Leader: reply.Leader, Term: reply.Term, Replicas: map[string]web.Replica{}}
+	out := consolepages.Cluster{Leader: reply.Leader, Term: reply.Term, Replicas: map[string]consolepages.Replica{}}
 	for _, r := range reply.Replicas {
-		out.Replicas[r.Name] = web.Replica{State: r.State, Load: r.Load, Applied: r.Applied}
+		out.Replicas[r.Name] = consolepages.Replica{State: r.State, Load: r.Load, Applied: r.Applied}
 	}
 	return out, nil
 }

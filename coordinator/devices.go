@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

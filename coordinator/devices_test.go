@@ -10,11 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 )
 
 // visibleTo returns the state with only the jobs and releases whose models a caller may read.

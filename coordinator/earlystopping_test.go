@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 )
 
 // busy makes a node complete every task until stop is called.

@@ -9,9 +9,9 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

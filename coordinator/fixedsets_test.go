@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"

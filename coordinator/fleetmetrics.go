@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"

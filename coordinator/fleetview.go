@@ -7,13 +7,13 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

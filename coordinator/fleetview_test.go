@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 // takeNothing makes a coordinator's blob writes fail, without affecting other writes, by replacing

@@ -15,9 +15,9 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/config/setting"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/sealedfile"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 )
 

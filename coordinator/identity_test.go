@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"context"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/race"
 	"choir.example/internal/testutil/tier"

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	"choir.example/internal/telemetry/scrape"
 	choirv1 "choir.example/proto/choir/v1"
 

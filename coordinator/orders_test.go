@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

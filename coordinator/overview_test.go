@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

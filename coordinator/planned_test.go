@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -13,10 +13,10 @@ import (
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

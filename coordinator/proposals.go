@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

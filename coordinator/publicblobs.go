@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 )
 
 const reconcileRetry = time.Second

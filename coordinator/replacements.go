@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 // maxReplacements limits the proofs in one reply, so that it fits a slow connection.

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 
 	"github.com/hashicorp/raft"
 )

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -9,8 +9,8 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/keyring"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 )
 
 // A node is offered the newest release that it can serve. This excludes releases that were withheld

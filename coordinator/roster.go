@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -7,8 +7,8 @@ import (
 	"choir.example/coordinator/internal/meter"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 )
 
 // openRounds sets up the components that run rounds: node presence tracking, update intake and the

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/timetable"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

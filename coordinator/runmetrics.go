@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 
 	"github.com/prometheus/client_golang/prometheus"
 )

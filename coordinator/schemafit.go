@@ -3,10 +3,10 @@ package coordinator
 import (
 	"context"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/schemafit"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

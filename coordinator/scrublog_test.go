@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 
 	"go.etcd.io/bbolt"
 )

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 
 	"github.com/hashicorp/raft"
 )

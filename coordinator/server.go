@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -5,7 +5,7 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/textencoder"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 )
 

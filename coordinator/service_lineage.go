@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -7,7 +7,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

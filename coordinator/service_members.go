@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -7,13 +7,13 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

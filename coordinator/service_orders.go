@@ -6,10 +6,10 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

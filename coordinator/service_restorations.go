@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -8,8 +8,8 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/canary"
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

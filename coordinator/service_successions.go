@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

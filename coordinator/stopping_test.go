@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/encoding/protowire"

@@ -7,13 +7,13 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

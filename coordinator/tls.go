@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 )
 

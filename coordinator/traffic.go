@@ -8,7 +8,7 @@ import (
 
 	"choir.example/coordinator/internal/meter"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 

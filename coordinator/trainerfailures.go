@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"choir.example/coordinator/internal/monitor"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 )
 
 // watch runs until ctx is done, and reacts to each change of the replicated state. It reports the

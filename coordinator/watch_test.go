@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 // syncBuffer is a log buffer that is safe for concurrent reads and writes.

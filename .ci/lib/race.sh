@@ -34,7 +34,7 @@ write_timer_overlay() {
   CGO_ENABLED=1 go build -race -overlay "$work/timers.json" runtime
 }
 
-watched=(coordinator node privacy internal/coordinator internal/secagg)
+watched=(coordinator node privacy internal/state internal/consolepages internal/secagg)
 
 # Lines that start a goroutine.
 starts='^[[:space:]]*go [a-zA-Z_(]|\.Go\(|time\.AfterFunc\(|httptest\.New(TLS|Unstarted)?Server'

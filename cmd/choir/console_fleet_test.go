@@ -12,14 +12,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"choir.example/internal/coordinator/state"
-	"choir.example/internal/coordinator/web"
+	"choir.example/internal/consolepages"
 	"choir.example/internal/data/samples"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
@@ -155,9 +155,11 @@ func (f *troubledFleet) addYearOfRuns(t *testing.T, job string) {
 }
 
 func (f *troubledFleet) State(context.Context) (*state.State, error) { return f.state, nil }
-func (*troubledFleet) Cluster(context.Context) (web.Cluster, error)  { return web.Cluster{}, nil }
-func (*troubledFleet) Present(context.Context) map[string]bool       { return nil }
-func (*troubledFleet) Now() time.Time                                { return fleetTime }
+func (*troubledFleet) Cluster(context.Context) (consolepages.Cluster, error) {
+	return consolepages.Cluster{}, nil
+}
+func (*troubledFleet) Present(context.Context) map[string]bool { return nil }
+func (*troubledFleet) Now() time.Time                          { return fleetTime }
 
 func (f *troubledFleet) Overview(context.Context, *state.State) overview.Summary {
 	return f.summary()

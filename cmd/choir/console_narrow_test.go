@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/auditreport"
-	"choir.example/internal/coordinator/web"
+	"choir.example/internal/consolepages"
 	"choir.example/internal/testutil/tier"
 
 	"github.com/chromedp/chromedp"
@@ -119,7 +119,7 @@ func (f *troubledFleet) serve(t *testing.T) string {
 		t.Fatal(err)
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", web.New(longest("c"), f, slog.New(slog.DiscardHandler)))
+	mux.Handle("/", consolepages.New(longest("c"), f, slog.New(slog.DiscardHandler)))
 	mux.HandleFunc("/report.html", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(report)
 	})

@@ -11,9 +11,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"choir.example/internal/coordinator/state"
-	"choir.example/internal/coordinator/web"
+	"choir.example/internal/consolepages"
 	"choir.example/internal/data/samples"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/audittest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -51,7 +51,7 @@ func testOfficersPages(t *testing.T, s *consoleSite) {
 		t.Fatal(err)
 	}
 	mustChoir("audit", "report", "--out", long, "--bundle", long+".bundle", "--root", root)
-	years := httptest.NewServer(web.New("a", spentIn(t, bundle), slog.New(slog.DiscardHandler)))
+	years := httptest.NewServer(consolepages.New("a", spentIn(t, bundle), slog.New(slog.DiscardHandler)))
 	t.Cleanup(years.Close)
 
 	b := openTab(t)
@@ -114,8 +114,10 @@ func (b *tab) read(page, heading string, texts ...string) {
 type madeUp struct{ state *state.State }
 
 func (m madeUp) State(context.Context) (*state.State, error) { return m.state, nil }
-func (madeUp) Cluster(context.Context) (web.Cluster, error)  { return web.Cluster{}, nil }
-func (madeUp) Present(context.Context) map[string]bool       { return nil }
+func (madeUp) Cluster(context.Context) (consolepages.Cluster, error) {
+	return consolepages.Cluster{}, nil
+}
+func (madeUp) Present(context.Context) map[string]bool { return nil }
 
 // spentIn returns a data source with the privacy spending recorded in an audit bundle.
 func spentIn(t *testing.T, bundle *audit.Bundle) madeUp {

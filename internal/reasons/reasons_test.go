@@ -61,7 +61,7 @@ func TestEveryCodeRenders(t *testing.T) {
 // replayed from the log must have frozen sentences.
 func TestCallsFitTheirCodes(t *testing.T) {
 	codes, files, checked := declared(t), token.NewFileSet(), map[Code]bool{}
-	for _, dir := range []string{"coordinator", "internal/coordinator/state", "coordinator/internal/*",
+	for _, dir := range []string{"coordinator", "internal/state", "coordinator/internal/*",
 		"node", "node/internal/*", "internal/eval/baseline",
 		"internal/eval/releasegate", "internal/eval/scorecard", "internal/eval/stopping"} {
 		paths, _ := filepath.Glob("../../" + dir + "/*.go")
@@ -87,7 +87,7 @@ func TestCallsFitTheirCodes(t *testing.T) {
 					t.Errorf("%s: %d arguments, want %d", files.Position(call.Pos()), args,
 						arity(code))
 				}
-				if dir == "internal/coordinator/state" && frozen[code] == "" {
+				if dir == "internal/state" && frozen[code] == "" {
 					t.Errorf("%s: %s has no frozen sentence", files.Position(call.Pos()), code)
 				}
 			}

@@ -104,11 +104,11 @@ var layers = map[string][]string{
 	"internal/testutil/browsing":  {"internal/data", "model"},
 	"internal/testutil/planted":   {"model"},
 
-	"internal/coordinator/state": shared,
-	"internal/coordinator/web":   shared,
-	"coordinator/internal":       shared,
-	"coordinator":                shared,
-	"node/store":                 {"internal", "model", "privacy"},
+	"internal/state":        shared,
+	"internal/consolepages": shared,
+	"coordinator/internal":  shared,
+	"coordinator":           shared,
+	"node/store":            {"internal", "model", "privacy"},
 	"node/internal/inference": sharedAnd("node/store", "node/internal/historycache",
 		"node/internal/httptoken", "node/internal/openai", "node/internal/recorder"),
 	"node/internal":      sharedAnd("node/store", "node/internal/inference"),
@@ -151,8 +151,8 @@ var unreachable = map[string][]string{
 }
 
 // coordinatorUsers lists the trees that may reach the coordinator's state and console.
-var coordinatorUsers = []string{"internal/coordinator", "coordinator", "simulate", "cmd/choir",
-	"examples"}
+var coordinatorUsers = []string{"internal/state", "internal/consolepages", "coordinator",
+	"simulate", "cmd/choir", "examples"}
 
 // dataPackages lists the packages of the data layer, lowest first. A package may not import one
 // that is listed after it.
@@ -170,12 +170,12 @@ var dataPackages = []string{
 // Coordinators need readers for a job's public and validation sets.
 var highestData = map[string]string{
 	"coordinator":                 "internal/data/readers",
-	"internal/coordinator/state":  "internal/data/validate",
+	"internal/state":              "internal/data/validate",
 	"fedavg":                      "internal/data/schemas",
 	"internal":                    "internal/data/validate",
 	"internal/data/datatest":      "internal/data/samples",
 	"internal/testutil/planted":   "internal/data/readers",
-	"internal/coordinator/web":    "internal/data/readers",
+	"internal/consolepages":       "internal/data/readers",
 	"internal/predict/predictor":  "internal/data/schemas",
 	"cmd/choir/internal/workflow": "model/data",
 	"model":                       "internal/data/schemas",
@@ -224,7 +224,7 @@ var contained = map[string][]string{
 		"simulate/federation", "cmd/choir", "cmd/choir/internal/commands/...",
 		"cmd/choir/internal/client", "cmd/choir/internal/daemon", "proto/...", "internal/rpc",
 		"internal/testutil/slowline"},
-	"google.golang.org/protobuf": {"internal/rpc", "coordinator", "internal/coordinator/state", "node/...",
+	"google.golang.org/protobuf": {"internal/rpc", "coordinator", "internal/state", "node/...",
 		"coordinator/internal/presence", "coordinator/internal/rounds",
 		"simulate", "cmd/choir", "cmd/choir/internal/commands/...", "proto/...",
 		"cmd/choir/internal/jobfile",
@@ -260,7 +260,7 @@ func TestArrows(t *testing.T) {
 		}
 		denied := unreachable[layer]
 		if !underAny(path, coordinatorUsers) {
-			denied = slices.Concat(denied, []string{"internal/coordinator"})
+			denied = slices.Concat(denied, []string{"internal/state", "internal/consolepages"})
 		}
 		for _, dependency := range p.Deps {
 			reached, ours := strings.CutPrefix(dependency, module)

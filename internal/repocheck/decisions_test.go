@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-const statePackage = "internal/coordinator/state"
+const statePackage = "internal/state"
 
 // changingRules lists the prefixes of the leader's rules, which may change in any release.
 var changingRules = []string{"releasegate.", "stopping.", "difference.", "gate."}

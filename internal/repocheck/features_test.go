@@ -33,7 +33,7 @@ func TestProductCodeNamesFeaturesNotVersions(t *testing.T) {
 // knowOldVersions lists the path prefixes of the code that may test a feature at or below the
 // floor: the state machine, the audit verifier and the readers of stored files.
 var knowOldVersions = []string{
-	"internal/coordinator/state/",
+	"internal/state/",
 	"internal/job/jobspec/needs.go",                 // a replay rule of the state machine
 	"internal/job/updatecodec/evaluation_compat.go", // a replay rule of the state machine
 	"internal/testutil/audittest/",                  // writes old audit logs for the verifier's tests

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"

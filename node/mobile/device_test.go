@@ -20,10 +20,10 @@ import (
 	"time"
 
 	"choir.example/internal/config/yamlfile"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"choir.example/internal/config/yamlfile"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

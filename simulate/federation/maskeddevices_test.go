@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/node/store"

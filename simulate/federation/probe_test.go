@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"

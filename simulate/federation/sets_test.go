@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 // Inspect verifies a blob on the local disk. It returns the size of the blob's file, and an error

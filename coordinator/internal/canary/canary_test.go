@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/telemetry/latency"
 	choirv1 "choir.example/proto/choir/v1"
 )

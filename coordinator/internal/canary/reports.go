@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/telemetry/latency"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 
 	"go.etcd.io/bbolt"
 )

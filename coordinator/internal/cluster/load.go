@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"

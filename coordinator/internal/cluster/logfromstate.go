@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	"github.com/hashicorp/raft"
 )

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 
 	"github.com/hashicorp/raft"

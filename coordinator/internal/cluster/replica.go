@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"

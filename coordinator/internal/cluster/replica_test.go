@@ -19,7 +19,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

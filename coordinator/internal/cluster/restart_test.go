@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -340,7 +340,7 @@ func TestAdoptionIsFollowedByOneSnapshot(t *testing.T) {
 // commands of an ordinary round cause no write.
 func TestOnlyDecisionsAreSavedAtOnce(t *testing.T) {
 	tier.Long.Require(t)
-	logs, err := filepath.Glob("../../../internal/coordinator/state/testdata/logs/v7-real-*.log.gz")
+	logs, err := filepath.Glob("../../../internal/state/testdata/logs/v7-real-*.log.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

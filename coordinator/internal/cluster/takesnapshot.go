@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 
 	"github.com/hashicorp/raft"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 
 	"github.com/hashicorp/raft"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 
 	"github.com/hashicorp/raft"
 )

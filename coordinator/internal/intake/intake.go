@@ -19,8 +19,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 )
 

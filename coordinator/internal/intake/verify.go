@@ -8,8 +8,8 @@ import (
 	"io"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
+	"choir.example/internal/state"
 )
 
 // minAbandoned is the number of consecutive abandoned attempts that raises an alert. Fewer are

@@ -3,12 +3,12 @@ package monitor
 import (
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

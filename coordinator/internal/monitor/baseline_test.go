@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

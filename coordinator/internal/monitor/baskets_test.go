@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"choir.example/internal/basket"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/state"
 )
 
 // basketWorld serves a basket recommender with n such outcomes.

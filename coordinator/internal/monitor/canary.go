@@ -3,9 +3,9 @@ package monitor
 import (
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"choir.example/internal/alerts"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol/alertcode"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/protocol/alertcode"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

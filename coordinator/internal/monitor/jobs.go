@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/schemafit"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

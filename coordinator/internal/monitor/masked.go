@@ -6,12 +6,12 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/state"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/state"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -12,7 +12,6 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/review"
@@ -20,6 +19,7 @@ import (
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"

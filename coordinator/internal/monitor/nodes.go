@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"choir.example/internal/alerts"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

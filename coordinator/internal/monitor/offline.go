@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

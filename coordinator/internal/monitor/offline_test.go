@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/tally"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

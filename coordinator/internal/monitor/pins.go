@@ -3,10 +3,10 @@ package monitor
 import (
 	"strings"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

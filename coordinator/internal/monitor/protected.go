@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/rounds"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	"choir.example/model/task"
 )
 

@@ -3,8 +3,8 @@ package presence
 import (
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 )
 
 // markBroken marks the nodes that computed incorrect masks in job j as unable to participate in

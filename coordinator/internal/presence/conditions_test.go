@@ -11,8 +11,8 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -11,9 +11,9 @@ import (
 	"unicode"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 )
 
 // minConsecutiveDeclines is the number of tasks that a node must decline in a row before it is

@@ -3,7 +3,7 @@ package presence
 import (
 	"testing"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

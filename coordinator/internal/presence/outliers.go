@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

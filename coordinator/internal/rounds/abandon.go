@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	"choir.example/model"
 )
 

@@ -10,11 +10,11 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -3,7 +3,7 @@ package rounds
 import (
 	"context"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 // endBacktest records the result of a job's backtest, if it has one. The job then trains on all rows.

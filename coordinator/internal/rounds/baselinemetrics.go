@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"

@@ -8,9 +8,9 @@ import (
 	"io"
 
 	"choir.example/coordinator/internal/intake"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 )
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 )
 
 // admittingRound returns the round to which a job is admitting devices, or nil.

@@ -9,8 +9,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/intake"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 
 	"golang.org/x/sync/errgroup"

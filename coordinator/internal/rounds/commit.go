@@ -11,8 +11,8 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/intake"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

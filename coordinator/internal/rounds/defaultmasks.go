@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/sparse"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol/device"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

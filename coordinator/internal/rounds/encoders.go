@@ -10,11 +10,11 @@ import (
 	"sync"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"

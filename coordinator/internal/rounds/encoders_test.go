@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"

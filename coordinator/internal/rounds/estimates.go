@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/difference"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

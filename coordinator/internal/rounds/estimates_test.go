@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

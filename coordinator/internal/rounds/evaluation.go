@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval"
@@ -17,6 +16,7 @@ import (
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/trainermetrics"
+	"choir.example/internal/state"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"

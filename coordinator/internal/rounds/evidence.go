@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

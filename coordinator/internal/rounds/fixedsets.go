@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

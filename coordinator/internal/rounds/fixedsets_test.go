@@ -8,9 +8,9 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 
 	"google.golang.org/protobuf/proto"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

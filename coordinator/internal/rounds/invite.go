@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

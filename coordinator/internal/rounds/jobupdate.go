@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
@@ -16,6 +15,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

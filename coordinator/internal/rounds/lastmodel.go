@@ -3,9 +3,9 @@ package rounds
 import (
 	"context"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	"choir.example/model"
 )
 

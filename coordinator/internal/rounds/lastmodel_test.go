@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/model"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/state"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

@@ -3,8 +3,8 @@ package rounds
 import (
 	"sync"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

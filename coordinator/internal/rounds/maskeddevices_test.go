@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 func TestDevicesSleepThroughALongRetryDelay(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 )
 
 // maskedSetup caches the results of the committed steps of a masked attempt, such as keys and

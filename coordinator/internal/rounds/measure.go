@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/tally"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/tally"
+	"choir.example/internal/state"
 )
 
 // waitedFor checks a round's straggler, with its time truncated to seconds.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
+	"choir.example/internal/state"
 )
 
 // Membership describes how a masked job's fixed sets differ from the nodes that it can use. Alerts,

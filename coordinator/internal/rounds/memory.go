@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"golang.org/x/sync/semaphore"

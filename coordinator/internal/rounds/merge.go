@@ -11,9 +11,9 @@ import (
 
 	"choir.example/coordinator/internal/intake"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/state"
 	"choir.example/privacy/seal"
 )
 

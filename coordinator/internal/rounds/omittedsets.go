@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 )
 
 // The alert code "import" shows that a node's rows stood still. If all members of a fixed set but

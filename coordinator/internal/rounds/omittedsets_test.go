@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 )
 
 func TestASetIsOmittedIfExactlyOneMemberLacksTheImportCode(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

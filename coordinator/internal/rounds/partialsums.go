@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/state"
 )
 
 // PartialSums caches the sum of each batch of updates that this coordinator has committed. When the

@@ -5,8 +5,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

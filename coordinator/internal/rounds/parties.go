@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 )
 
 // The first round of a masked job forms its fixed sets, and a node that misses it may get none. The

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 )
 
 // A node learns that a job needs a text encoder when it receives the job's first task. It declines

@@ -6,8 +6,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/model"
 )
 

@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/merge"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

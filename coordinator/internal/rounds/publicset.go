@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

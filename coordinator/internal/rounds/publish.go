@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -11,11 +11,11 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/query"
 	"choir.example/internal/present/format"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

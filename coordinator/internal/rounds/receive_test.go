@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 
 	"google.golang.org/grpc/codes"

@@ -8,11 +8,11 @@ import (
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/format"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/timetable"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

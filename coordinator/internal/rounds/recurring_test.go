@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

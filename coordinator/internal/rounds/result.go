@@ -5,10 +5,10 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -3,8 +3,8 @@ package rounds
 import (
 	"context"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 )
 
 // failureTime returns the timestamp for a Raft command that may make a job fail. A recurring job

@@ -2,7 +2,7 @@ package rounds
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

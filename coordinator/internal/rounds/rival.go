@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
+	"choir.example/internal/state"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

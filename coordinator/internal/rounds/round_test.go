@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -28,9 +28,9 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 )
 
 // Config configures Rounds.

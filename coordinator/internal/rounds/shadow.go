@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

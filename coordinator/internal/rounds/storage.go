@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"choir.example/coordinator/internal/blobs"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	"choir.example/model"
 )
 

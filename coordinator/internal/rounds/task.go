@@ -1,8 +1,8 @@
 package rounds
 
 import (
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/tablespec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

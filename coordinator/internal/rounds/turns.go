@@ -8,8 +8,8 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -2,8 +2,8 @@ package rounds
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/family"
+	"choir.example/internal/state"
 )
 
 // roundUnderflow measures how much of a training round's summed update was lost to quantisation. It

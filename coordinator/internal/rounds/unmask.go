@@ -12,9 +12,9 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

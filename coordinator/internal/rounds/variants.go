@@ -3,10 +3,10 @@ package rounds
 import (
 	"context"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/presence"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -13,7 +13,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/weight"
 	"choir.example/internal/secagg"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

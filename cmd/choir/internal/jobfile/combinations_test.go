@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
 )
 

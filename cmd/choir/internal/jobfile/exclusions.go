@@ -9,13 +9,13 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )

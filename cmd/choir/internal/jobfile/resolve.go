@@ -9,11 +9,11 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )

@@ -10,8 +10,8 @@ import (
 	"testing/iotest"
 
 	"choir.example/coordinator"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 )
 
 // emptyBackup creates a backup of a federation without jobs.

@@ -16,7 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/coordinator"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )

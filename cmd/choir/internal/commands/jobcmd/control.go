@@ -10,8 +10,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )

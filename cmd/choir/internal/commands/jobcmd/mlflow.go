@@ -8,8 +8,8 @@ import (
 
 	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/mlflow"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

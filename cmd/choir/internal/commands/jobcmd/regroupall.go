@@ -8,9 +8,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )

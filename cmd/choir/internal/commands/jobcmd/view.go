@@ -7,7 +7,6 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
 	"choir.example/internal/present/groups"
@@ -18,6 +17,7 @@ import (
 	"choir.example/internal/present/timing"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

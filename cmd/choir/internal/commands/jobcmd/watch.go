@@ -16,10 +16,10 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/rpc/jobwatch"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/coordinator/state"
+	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/present/format"
+	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

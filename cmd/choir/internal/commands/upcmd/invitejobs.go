@@ -9,8 +9,8 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -8,10 +8,10 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/fedavg"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/names"
+	"choir.example/internal/state"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )

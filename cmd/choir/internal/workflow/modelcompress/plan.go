@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
@@ -14,6 +13,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
 	"choir.example/internal/protocol"
+	"choir.example/internal/state"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/model"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/eval/gate"
+	"choir.example/internal/state"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 )

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"choir.example/internal/basket"
-	"choir.example/internal/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/reasons"
+	"choir.example/internal/state"
 	"choir.example/model/task"
 	"choir.example/simulate/dataset"
 )
