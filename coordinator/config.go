@@ -253,7 +253,8 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 }
 
 // Observer holds callbacks for a coordinator's events. Callbacks run synchronously, so the
-// coordinator's next step waits until they return. Any field may be nil.
+// coordinator's next step waits until they return. Any field may be nil. After a start, they also
+// report the releases and recent rounds that the coordinator has loaded.
 type Observer struct {
 	// Leading is called when this coordinator has become the leader and has applied all previously
 	// committed entries.

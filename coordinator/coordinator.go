@@ -9,10 +9,9 @@
 //	err = c.Run(ctx) // blocks until ctx is cancelled
 //
 // This package contains the access rules for RPCs (calls.go), the gRPC services (service_….go),
-// cluster membership (membership.go, certificates.go) and blob repair (blobinventory.go). Its
-// subpackages are:
+// cluster membership (membership.go, certificates.go) and blob repair (blobinventory.go). The
+// replicated state machine is [choir.example/internal/state]. The subpackages are:
 //
-//	state               the replicated state machine: pure functions of the log
 //	internal/rounds     runs the rounds of jobs; see (*Rounds).round
 //	internal/presence   tracks which nodes are online and how long to wait for them
 //	internal/monitor    computes model metrics and alerts for the overview

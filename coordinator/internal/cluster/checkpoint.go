@@ -83,8 +83,8 @@ func (r *Replica) noteApplied(old, next *state.State) {
 	}
 }
 
-// isDecision reports whether a command added a release, stopped a job's training early, or began or
-// ended a run or a job. The commands of an ordinary round do none of these.
+// isDecision reports whether a command added a release, stopped a job's training early, changed a job's
+// state, or began or ended a run. The commands of an ordinary round do none of these.
 func isDecision(old, next *state.State) bool {
 	for model, releases := range next.Releases {
 		if len(releases) != len(old.Releases[model]) {

@@ -18,7 +18,8 @@ import (
 var ErrHistoryChanged = errors.New("this version of choir would change the federation's history")
 
 // Load rebuilds the state from the newest snapshot and the log entries up to the checkpoint. It
-// changes no file. The error wraps ErrHistoryChanged if the result differs from the checkpoint.
+// changes no existing file. The error wraps ErrHistoryChanged if the result differs from the
+// checkpoint.
 //
 // Load must be called before Open. Entries after the checkpoint may be uncommitted, so they are
 // left to Raft. That includes all entries after the snapshot if the directory has no checkpoint.
