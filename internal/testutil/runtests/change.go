@@ -61,6 +61,12 @@ func checkChange(args []string, width int, out, log io.Writer) error {
 	var runnable []candidate
 	unavailable := map[tier.Suite][]candidate{}
 	for _, c := range ranked {
+		// The edit may be in a subtest, which would skip itself in its parent's suite.
+		for _, suite := range []tier.Suite{tier.Costly, tier.CostlyPython} {
+			if _, offered := environments[suite]; offered && c.edited && slices.Contains(c.suites, suite) {
+				c.required = suite
+			}
+		}
 		if _, ok := environments[c.required]; ok {
 			runnable = append(runnable, c)
 		} else {

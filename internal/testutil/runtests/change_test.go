@@ -62,6 +62,20 @@ func TestChangeRunsACostlyTestThatIsNear(t *testing.T) {
 	c.wantLines(c.checkChange(errFailed, "-suites", c.cache), "--- FAIL: m/a TestVariant")
 }
 
+func TestChangeRunsTheCostlySubtestsOfAnEditedTest(t *testing.T) {
+	tier.Programs.Require(t)
+	c := inChangedModule(t, `
+		func TestKinds(t *testing.T) {
+			t.Run("rare", func(t *testing.T) { tier.Costly.Require(t); t.Log("wrong") })
+		}`)
+	c.shell(0, "sed -i.old s/t.Log/t.Error/ a/*_test.go && rm a/*.old")
+	environment := strings.Join(os.Environ(), "\x00")
+	if err := os.WriteFile(c.cache+"/costly", []byte(environment), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.wantLines(c.checkChange(errFailed, "-suites", c.cache), "--- FAIL: m/a TestKinds/rare")
+}
+
 func TestChangeRunsOnlyTheOfferedSuites(t *testing.T) {
 	tier.Programs.Require(t)
 	c := inChangedModule(t, `
