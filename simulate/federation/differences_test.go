@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -339,8 +340,16 @@ func TestAMaskedNetworkWithoutACompleteSet(t *testing.T) {
 func TestAFailedSumOfDifferencesIsRetried(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 3, 1, 4, func(s *shops) {
-		s.failOnce(NodeName(0), "unmask", 4)
-		s.failOnce(NodeName(1), "unmask", 4)
+		// Wait for the evaluation round by its number. A node misses the step in an earlier round if
+		// the three others have finished it.
+		for _, name := range []string{NodeName(0), NodeName(1)} {
+			cut := sync.OnceFunc(func() { s.lines[name].Cut(time.Minute) })
+			s.onStep(func(m moment) {
+				if m == (moment{name, "job", 4, "unmask"}) {
+					cut()
+				}
+			})
+		}
 		s.submitNetwork(s.cfg.Schema, withMasks, func(d *job.Description) {
 			d.Every = 0
 			d.Rounds = 3
