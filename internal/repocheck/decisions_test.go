@@ -16,6 +16,9 @@ const statePackage = "internal/state"
 // changingRules lists the prefixes of the leader's rules, which may change in any release.
 var changingRules = []string{"releasegate.", "stopping.", "difference.", "gate."}
 
+// noRules lists the exceptions: a check of a range, and a text that Apply puts only into an error.
+var noRules = []string{"gate.ValidDistance", "releasegate.Explain"}
+
 // metrics lists the functions that compute or compare metrics.
 var metrics = []string{"task.Values", "task.Better", "task.Within", "eval.AUCMillionths", "eval.Exceeds"}
 
@@ -70,7 +73,7 @@ func TestApplyDecidesOnlyInLegacyRules(t *testing.T) {
 			name := callee.Pkg().Name() + "." + callee.Name()
 			isRule := slices.ContainsFunc(changingRules, func(p string) bool { return strings.HasPrefix(name, p) })
 			switch isMetric := slices.Contains(metrics, name); {
-			case isRule && name != "gate.ValidDistance" || isMetric && !inLegacy:
+			case isRule && !slices.Contains(noRules, name) || isMetric && !inLegacy:
 				t.Errorf("%s: Apply reaches %s; let the leader decide", files.Position(id.Pos()), name)
 			case isMetric:
 				legacyMetrics++

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/eval/releasegate"
 	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -58,8 +59,7 @@ func (r Release) WhyHeld() *reasons.Reason {
 	if r.Hold == nil {
 		return nil
 	}
-	fix := reasons.New(reasons.FixRelease, r.Version, r.Model)
-	return reasons.New(reasons.ReleaseHeld, r.Version, r.Hold.Why, fix)
+	return releasegate.Explain(r.Model, r.Version, r.Hold.Why)
 }
 
 // HeldRelease returns the release of the job's last run if it is still held and has its files.

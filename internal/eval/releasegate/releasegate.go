@@ -114,5 +114,11 @@ func Decide(e Evidence) Decision {
 	return Decision{Released, nil, withheld}
 }
 
+// Explain says that a release is held, why, and how to publish it. The result is for display only.
+func Explain(name string, version uint64, why *reasons.Reason) *reasons.Reason {
+	fix := reasons.New(reasons.FixRelease, version, name)
+	return reasons.New(reasons.ReleaseHeld, version, why, fix)
+}
+
 // own returns the score of the new model.
 func (e Evidence) own() Score { return e.Variants[0].Score }
