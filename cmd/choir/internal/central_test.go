@@ -90,7 +90,7 @@ func TestRunRefuses(t *testing.T) {
 		"needs ids as input, but rows.csv " +
 			"contains none": func(c *central.Config) { c.Architecture.Name = "lstm" },
 		"m.yaml expects input of shape [7]": func(c *central.Config) {
-			c.Architecture = central.Architecture{"m.yaml", wider}
+			c.Architecture = central.Architecture{Name: "m.yaml", ReadSpec: wider}
 		},
 	} {
 		c := logistic(t)
