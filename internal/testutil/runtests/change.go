@@ -179,7 +179,7 @@ func divide(ranked []candidate) []*batch {
 
 func (b *batch) command(env []string) *command {
 	c := &command{tier: tier.UnitAndLong, packages: []string{b.pkg}, env: env,
-		flags: []string{"-timeout=30m"}}
+		flags: []string{"-timeout=10m"}}
 	if b.suite != tier.Long {
 		// Go's test cache does not notice a change of other programs.
 		c.tier = b.suite.Tier()
