@@ -293,7 +293,7 @@ func (c nodesService) task(
 			continue
 		}
 		t := rounds.TaskOf(s, j, r)
-		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
+		if err := rounds.CheckProtocol(max(t.Job.Protocol, r.NodeProtocol), speaks); err != nil {
 			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}

@@ -280,4 +280,9 @@ const (
 	LeaderDecisions Feature = V8
 	// SurplusFromSeven stops keep_releases from keeping releases for nodes of version 6.
 	SurplusFromSeven Feature = V8
+	// RoundProtocols records for each round the protocol version that all of its nodes support.
+	RoundProtocols Feature = V8
+	// Tiles rounds, masks and sums updates tile by tile; see package tiles. All of a round's nodes
+	// must support it.
+	Tiles Feature = V8
 )

@@ -74,6 +74,9 @@ type Round struct {
 	// Protocol is the protocol version that was in force when the round opened. The round's updates
 	// must not use a newer version.
 	Protocol uint32 `json:",omitempty"`
+	// NodeProtocol is the newest protocol version that the coordinators and all invited nodes
+	// support. It is 0 if that is version 7, and in rounds of devices.
+	NodeProtocol uint32 `json:",omitempty"`
 	// CutPPM is the fraction of the updates' coordinates that were outside the range of the
 	// quantisation grid, in millionths.
 	CutPPM uint32 `json:",omitempty"`

@@ -101,6 +101,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 			j.Name, ErrStale)
 	case t.LacksMasks(j) != "":
 		return t.permitRounds(j, spec)
+	case c.NodeProtocol > t.Speaks():
+		return fmt.Errorf("%w: the round's nodes use protocol %d, but the coordinators use %d",
+			ErrFormat, c.NodeProtocol, t.Speaks())
 	case len(c.NoiseSeed) > 0:
 		return fmt.Errorf("%w: the round has a noise seed, but no privacy mechanism uses one; the seed "+
 			"must be empty", ErrFormat)
@@ -112,7 +115,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		Number: key.Round, Attempt: key.Attempt, Kind: kind, Phase: PhaseOpen,
 		Term: c.Term, Seed: c.Seed,
 		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
-		Protocol: t.Protocol, Masks: j.newMasks(c),
+		Protocol: t.Protocol, NodeProtocol: c.NodeProtocol, Masks: j.newMasks(c),
 	}
 	if r.Day, err = j.dayOf(c); err != nil {
 		return err
@@ -383,6 +386,10 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	}
 	if j.IsBacktesting() {
 		w.String("backtest")
+	}
+	if r.NodeProtocol > 0 {
+		w.String("protocol")
+		w.Uint(uint64(r.NodeProtocol))
 	}
 	return sha256.Sum256(w.Buf)
 }

@@ -402,6 +402,10 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.TrainingPoint.rare_rows": protocol.LeaderDecisions,
 	"choir.v1.TrainingPoint.values":    protocol.LeaderDecisions,
 	"choir.v1.TrainingPoint.loss":      protocol.LeaderDecisions,
+
+	"choir.v1.OpenRound.node_protocol": protocol.RoundProtocols,
+	"choir.v1.OpenRound.tiles":         protocol.Tiles,
+	"choir.v1.CloseRound.tiles":        protocol.Tiles,
 }
 
 // Needs returns the oldest protocol version that supports all fields of a command. The command must

@@ -183,7 +183,7 @@ func requiredPresent(job *choirv1.JobSpec, seen int) int {
 // exclusionReason returns the reason why a node cannot be invited to a job even if it is online. It
 // returns nil if the node can be invited.
 func exclusionReason(job *choirv1.JobSpec, one presence.Status) *reasons.Reason {
-	if err := CheckProtocol(job, one.Protocol); err != nil {
+	if err := CheckProtocol(job.Protocol, one.Protocol); err != nil {
 		return reasons.Plain(err.Error())
 	}
 	return one.Unfit

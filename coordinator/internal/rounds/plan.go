@@ -71,6 +71,7 @@ func (rs *Rounds) plan(
 			if ready = nodes.enough(job, waited) && !early && !s.AwaitsSets(j, nodes.free); ready {
 				open.Available = bitmap(s.NodeNames(), nodes.free)
 				open.Sets = beginsSets(j, len(nodes.free))
+				open.NodeProtocol = commonProtocol(s, all, nodes.free)
 			}
 		}
 		if ready && sealable(s) {

@@ -35,7 +35,7 @@ func TestAJobLeavesOutAndNamesOnlyANodeThatIsTooOld(t *testing.T) {
 				excluded := l.Outlook(t.Context(), l.Replica.State(), l.job()).Excluded
 				named := len(excluded) == 1 && excluded[0].Node == "c" &&
 					strings.Contains(excluded[0].Reason, "upgrade choir on the node")
-				err := CheckProtocol(spec, c.node)
+				err := CheckProtocol(spec.Protocol, c.node)
 				if named != c.leftOut || (err != nil) != c.leftOut {
 					t.Errorf("excluded: %v; a poll gets %v", excluded, err)
 				}

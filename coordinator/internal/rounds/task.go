@@ -29,6 +29,7 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	}
 	t.Reviewed, t.AgainstServed, t.BaselineCounts = r.Reviewed, r.AgainstServed, r.BaselineCounts
 	t.Scorecards = r.Scorecards
+	t.NodeProtocol = r.NodeProtocol
 	t.Backtest = j.IsBacktesting()
 	t.Restarts = j.Restarts
 	t.Statuses = tablespec.StatusesOf(j.TableSettings)

@@ -63,6 +63,14 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	if t.GetBacktest() {
 		w.String("backtest")
 	}
+	if t.GetNodeProtocol() > 0 {
+		w.String("protocol")
+		w.Uint(uint64(t.GetNodeProtocol()))
+	}
+	if len(t.GetTilesId()) > 0 {
+		w.String("tiles")
+		w.Bytes(t.GetTilesId())
+	}
 	return sha256.Sum256(w.Buf)
 }
 

@@ -3892,7 +3892,14 @@ type Task struct {
 	Restarts uint64 `protobuf:"varint,96,opt,name=restarts,proto3" json:"restarts,omitempty"`
 	// True if the round belongs to a backtest. The node holds out the newest fifth of its rows, and
 	// reads them only in the evaluation round. It ignores both windows.
-	Backtest      bool `protobuf:"varint,106,opt,name=backtest,proto3" json:"backtest,omitempty"`
+	Backtest bool `protobuf:"varint,106,opt,name=backtest,proto3" json:"backtest,omitempty"`
+	// The newest protocol version that all coordinators and all invited nodes support. It is 0 if
+	// that is version 7, and in rounds of devices.
+	NodeProtocol uint32 `protobuf:"varint,110,opt,name=node_protocol,json=nodeProtocol,proto3" json:"node_protocol,omitempty"`
+	// The blob id and the content of the plan by which the update is divided into tiles and rounded;
+	// see proto/wire.md. Both are empty if the update lies on one grid.
+	TilesId       []byte `protobuf:"bytes,111,opt,name=tiles_id,json=tilesId,proto3" json:"tiles_id,omitempty"`
+	Tiles         []byte `protobuf:"bytes,112,opt,name=tiles,proto3" json:"tiles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4156,6 +4163,27 @@ func (x *Task) GetBacktest() bool {
 		return x.Backtest
 	}
 	return false
+}
+
+func (x *Task) GetNodeProtocol() uint32 {
+	if x != nil {
+		return x.NodeProtocol
+	}
+	return 0
+}
+
+func (x *Task) GetTilesId() []byte {
+	if x != nil {
+		return x.TilesId
+	}
+	return nil
+}
+
+func (x *Task) GetTiles() []byte {
+	if x != nil {
+		return x.Tiles
+	}
+	return nil
 }
 
 // LabelStatuses holds the lists of a job's label that the job's schema omits. A node declines the
@@ -15549,8 +15577,11 @@ type OpenRound struct {
 	Scorecards     bool     `protobuf:"varint,191,opt,name=scorecards,proto3" json:"scorecards,omitempty"`                               // see Task.scorecards
 	Devices        []string `protobuf:"bytes,220,rep,name=devices,proto3" json:"devices,omitempty"`                                      // in a masked job for devices, the sorted cohort
 	HasRival       bool     `protobuf:"varint,221,opt,name=has_rival,json=hasRival,proto3" json:"has_rival,omitempty"`                   // true if the last candidate is a release that only the release gate compares
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	NodeProtocol   uint32   `protobuf:"varint,281,opt,name=node_protocol,json=nodeProtocol,proto3" json:"node_protocol,omitempty"`       // see Task.node_protocol
+	// The blob id of the round's tile plan; see Task.tiles. It is empty if the round has no tiles.
+	Tiles         []byte `protobuf:"bytes,282,opt,name=tiles,proto3" json:"tiles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenRound) Reset() {
@@ -15707,6 +15738,20 @@ func (x *OpenRound) GetHasRival() bool {
 		return x.HasRival
 	}
 	return false
+}
+
+func (x *OpenRound) GetNodeProtocol() uint32 {
+	if x != nil {
+		return x.NodeProtocol
+	}
+	return 0
+}
+
+func (x *OpenRound) GetTiles() []byte {
+	if x != nil {
+		return x.Tiles
+	}
+	return nil
 }
 
 // AdmitDevices adds devices that have checked in to the cohort of an open, unmasked round.
@@ -16463,7 +16508,9 @@ type CloseRound struct {
 	// validation rows.
 	Estimates []*Estimate `protobuf:"bytes,260,rep,name=estimates,proto3" json:"estimates,omitempty"`
 	// Set in a training round that opened under protocol 8 or later, if the job compares its rounds.
-	Decision      *TrainingDecision `protobuf:"bytes,280,opt,name=decision,proto3" json:"decision,omitempty"`
+	Decision *TrainingDecision `protobuf:"bytes,280,opt,name=decision,proto3" json:"decision,omitempty"`
+	// After a masked round with tiles: the blob id of a tile plan with the next round's steps.
+	Tiles         []byte `protobuf:"bytes,281,opt,name=tiles,proto3" json:"tiles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16620,6 +16667,13 @@ func (x *CloseRound) GetEstimates() []*Estimate {
 func (x *CloseRound) GetDecision() *TrainingDecision {
 	if x != nil {
 		return x.Decision
+	}
+	return nil
+}
+
+func (x *CloseRound) GetTiles() []byte {
+	if x != nil {
+		return x.Tiles
 	}
 	return nil
 }
@@ -22467,7 +22521,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xd7\b\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xad\t\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -22512,7 +22566,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"scorecards\x123\n" +
 	"\bstatuses\x18_ \x01(\v2\x17.choir.v1.LabelStatusesR\bstatuses\x12\x1a\n" +
 	"\brestarts\x18` \x01(\x04R\brestarts\x12\x1a\n" +
-	"\bbacktest\x18j \x01(\bR\bbacktest\"\xe3\x01\n" +
+	"\bbacktest\x18j \x01(\bR\bbacktest\x12#\n" +
+	"\rnode_protocol\x18n \x01(\rR\fnodeProtocol\x12\x19\n" +
+	"\btiles_id\x18o \x01(\fR\atilesId\x12\x14\n" +
+	"\x05tiles\x18p \x01(\fR\x05tiles\"\xe3\x01\n" +
 	"\rLabelStatuses\x12\x17\n" +
 	"\anone_of\x18\x01 \x03(\tR\x06noneOf\x12\x18\n" +
 	"\apending\x18\x02 \x03(\tR\apending\x12Z\n" +
@@ -23510,7 +23567,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xac\x04\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xe9\x04\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -23535,7 +23592,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"scorecards\x18\xbf\x01 \x01(\bR\n" +
 	"scorecards\x12\x19\n" +
 	"\adevices\x18\xdc\x01 \x03(\tR\adevices\x12\x1c\n" +
-	"\thas_rival\x18\xdd\x01 \x01(\bR\bhasRival\"{\n" +
+	"\thas_rival\x18\xdd\x01 \x01(\bR\bhasRival\x12$\n" +
+	"\rnode_protocol\x18\x99\x02 \x01(\rR\fnodeProtocol\x12\x15\n" +
+	"\x05tiles\x18\x9a\x02 \x01(\fR\x05tiles\"{\n" +
 	"\fAdmitDevices\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
@@ -23592,7 +23651,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\x88\x05\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\x9f\x05\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -23616,7 +23675,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bsubtotal\x18\xf0\x01 \x01(\fR\bsubtotal\x12$\n" +
 	"\rsubtotal_rows\x18\xf1\x01 \x01(\x04R\fsubtotalRows\x121\n" +
 	"\testimates\x18\x84\x02 \x03(\v2\x12.choir.v1.EstimateR\testimates\x127\n" +
-	"\bdecision\x18\x98\x02 \x01(\v2\x1a.choir.v1.TrainingDecisionR\bdecision\"\xab\x01\n" +
+	"\bdecision\x18\x98\x02 \x01(\v2\x1a.choir.v1.TrainingDecisionR\bdecision\x12\x15\n" +
+	"\x05tiles\x18\x99\x02 \x01(\fR\x05tiles\"\xab\x01\n" +
 	"\x10TrainingDecision\x12\x12\n" +
 	"\x04best\x18\x01 \x01(\bR\x04best\x12\x14\n" +
 	"\x05worse\x18\x02 \x01(\bR\x05worse\x12-\n" +
