@@ -401,6 +401,27 @@ class _File:
                                  f"{own[ties.get(name, name)]}; list both in architecture.personal")
 
 
+class _Mapping:
+    """A model file that arrived as a descriptor. Successive models reuse its memory."""
+
+    def __init__(self, descriptor: int) -> None:
+        self._file = open(descriptor, "r+b", buffering=0)
+        self.memory = mmap.mmap(descriptor, 0)
+        self.path = f"/proc/{os.getpid()}/fd/{descriptor}"
+
+    def is_unused(self) -> bool:
+        """Returns whether no tensor is a view of the memory."""
+        try:
+            self.memory.resize(len(self.memory))
+        except (BufferError, OSError):
+            return False
+        return True
+
+    def close(self) -> None:
+        """Closes the descriptor. The memory remains for as long as a view of it exists."""
+        self._file.close()
+
+
 def _span(tensor):
     """Returns a tensor's device, and the addresses at which its memory begins and ends."""
     if hasattr(tensor, "data_ptr") and tensor.numel():
@@ -925,6 +946,11 @@ class _Tensors:
             self.model.pop(name, None)
         self._loaded = set(tensors)
         self.model.update(tensors)
+
+    def unload(self) -> None:
+        """Drops the views of the model's file, so that the node can reuse the file."""
+        for name in self._loaded:
+            self.model[name] = None
 
     def store(self, file):
         """Writes the trained model into its file."""
@@ -1751,11 +1777,32 @@ def _optimisers():
 # The protocol
 
 
+class _Receiver(io.RawIOBase):
+    """Reads from a socket, and collects the descriptors that arrive."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection = connection
+        self.descriptors = array.array("i")
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: memoryview) -> int:
+        size, messages, _, _ = self._connection.recvmsg_into([buffer], socket.CMSG_SPACE(4),
+                                                             getattr(socket, "MSG_CMSG_CLOEXEC", 0))
+        for level, kind, data in messages:
+            if (level, kind) == (socket.SOL_SOCKET, socket.SCM_RIGHTS):
+                self.descriptors.frombytes(data)
+        return size
+
+
 class _Wire:
     """Messages: a line of JSON, and as many bytes as its key "bytes" says."""
 
     def __init__(self, connection):
-        self._connection, self._file = connection, connection.makefile("rb")
+        self._connection = connection
+        self._file = io.BufferedReader(_Receiver(connection))
+        self.descriptors = self._file.raw.descriptors
 
     def send(self, head, body=b""):
         line = json.dumps({**head, "bytes": len(body)}, allow_nan=False)
@@ -1802,7 +1849,8 @@ def _end_with(connection):
 def _answer(connection, adapter):
     connection.setblocking(True)
     threading.Thread(target=_end_with, args=[connection], daemon=True).start()
-    wire, loaded = _Wire(connection), None
+    wire = _Wire(connection)
+    loaded = mapping = None
     while True:
         request, personal = wire.receive()
         try:
@@ -1812,8 +1860,23 @@ def _answer(connection, adapter):
                 adapter.prepare()
                 wire.send(reply, _code.describe() if request.get("code") and _code else b"")
                 continue
-            if task.model != loaded:  # a name is never used for another model
-                file, loaded = _load(adapter, task, personal), task.model
+            if task.do == "map":
+                if mapping:
+                    mapping.close()
+                mapping = _Mapping(wire.descriptors.pop()) if wire.descriptors else None
+                wire.send({"maps": mapping is not None})
+                continue
+            if task.do == "unload":
+                adapter.unload()
+                file = loaded = rows = None
+                wire.send({"unloaded": mapping.is_unused()})
+                continue
+            if request.get("mapped"):
+                task.model = mapping.path
+            if request["model"] != loaded:  # a name is never used for another model
+                file = _File(mapping.memory) if request.get("mapped") else _File.open(task.model)
+                _load(adapter, file, task, personal)
+                loaded = request["model"]
             task._stored_state = adapter.state
             rows = Rows(wire, task, adapter) if task.rows else None
             wire.send(*_handle(adapter, file, rows, task))
@@ -1844,19 +1907,18 @@ def _hello(request):
         os.dup2(log, 1)
         os.dup2(log, 2)
         sys.stdout = sys.stderr = open(log, "w", buffering=1, errors="replace")
-    return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True, "text_labels": True,
+    return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True, "text_labels": True, "maps": True,
             "evaluator": "evaluate" in _given, "generator": "generate" in _given}
 
 
-def _load(adapter, task, personal):
-    file, at = _File.open(task.model), 0
+def _load(adapter, file, task, personal):
+    at = 0
     for name in file.personal if personal else []:
         view = file.bytes(name)
         view[:], at = personal[at:at + len(view)], at + len(view)
     adapter.state = bytes(personal[at:])
     adapter.load(file, task)
     adapter.verify_frozen(file)
-    return file
 
 
 def _seed(task):

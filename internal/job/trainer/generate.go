@@ -63,6 +63,9 @@ func (s *Session) Generate(
 			}
 			return goOn, nil
 		}
+		if err := s.program.attach(patient, c, s.file, q); err != nil {
+			return err
+		}
 		r, err := c.roundTrip(patient, q, &stream{x: x, rows: 1})
 		if err != nil {
 			return cmp.Or(context.Cause(patient), err)

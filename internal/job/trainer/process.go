@@ -28,6 +28,8 @@ type process struct {
 	acceptsTexts bool // whether the trainer declared at start-up that it can read raw texts
 	// The trainer also declares whether it can read a text label, and generate texts.
 	acceptsTextLabels, generates bool
+	maps                         bool       // whether the trainer can map a file that it receives as a descriptor
+	mapped                       *modelFile // the last such file; may be nil
 
 	code      Code              // as reported in the handshake
 	kept      bool              // Program.Keep has saved that code

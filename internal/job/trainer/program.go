@@ -31,6 +31,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/trainercode"
+	"choir.example/internal/platform/memory"
 )
 
 // Config configures an external trainer. It specifies either a command or a socket.
@@ -40,8 +41,8 @@ type Config struct {
 	Socket string `json:"socket,omitempty" yaml:"socket"`
 	// working directory of the command; default: the directory of the configuration file
 	Dir string `json:"dir,omitempty" yaml:"dir"`
-	// directory for the model files that choir and the trainer exchange; default: a temporary
-	// directory, or the node's directory
+	// directory for the model files that choir and the trainer cannot exchange in memory; default:
+	// a temporary directory, or the node's directory
 	Files string `json:"files,omitempty" yaml:"files"`
 	// additional environment variables for the command, as NAME=VALUE
 	Env []string `json:"env,omitempty" yaml:"env"`
@@ -106,6 +107,12 @@ type Program struct {
 	// it. Saved returns a copy for a new process to run instead of the installed code, or nil.
 	Keep  func(*Code) error
 	Saved func() *Code
+	// OnDisk keeps model files out of memory. It suits long sessions, such as those that serve.
+	OnDisk bool
+
+	spare      spareFile
+	needsPaths atomic.Bool  // the trainer cannot receive descriptors
+	available  func() int64 // returns the machine's memory in bytes
 
 	cfg  Config
 	dir  string       // directory for exchanged files; created on first use
@@ -136,6 +143,10 @@ func New(cfg Config) *Program {
 	p := &Program{cfg: cfg, busy: make(chan struct{}, 1), closing: make(chan struct{})}
 	p.dir = filepath.Join(cmp.Or(cfg.Files, os.TempDir()), dirPrefix+rand.Text())
 	p.user.Store(-1)
+	p.available = sync.OnceValue(func() int64 {
+		bytes, _ := memory.Available()
+		return bytes
+	})
 	return p
 }
 
@@ -212,6 +223,7 @@ func (p *Program) Stop() {
 		p.process.stop()
 		p.process = nil
 	}
+	p.spare.drop()
 }
 
 // Error is a failure of a trainer.
@@ -341,6 +353,7 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 			r.Protocol, protocolVersion)
 	}
 	c.acceptsTexts, c.acceptsTextLabels, c.generates = r.Texts, r.TextLabels, r.Generator
+	c.maps = r.Maps
 	p.evaluates.Store(r.Evaluator)
 	if r.User != nil {
 		p.user.Store(*r.User)

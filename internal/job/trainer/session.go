@@ -8,8 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
-	"slices"
+	"sync"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
@@ -18,7 +17,6 @@ import (
 	"choir.example/internal/job/generation"
 	"choir.example/internal/job/trainercode"
 	"choir.example/internal/job/trainermetrics"
-	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -48,7 +46,8 @@ type Session struct {
 	program *Program
 	caller  Caller
 	model   model.Model // the model without its parameters
-	file    *os.File
+	file    *modelFile
+	closed  sync.Once
 	header  []byte
 	texts   []textColumn
 
@@ -61,12 +60,15 @@ func (p *Program) Open(m *model.Model, who Caller) (_ *Session, err error) {
 	s := &Session{program: p, caller: who, model: *m}
 	s.model.Params = nil
 	s.SetSchema(m.Schema)
-	if s.file, s.header, err = p.write(m); err != nil {
+	parts, err := m.ExternalFile()
+	if err != nil {
 		return s, err
 	}
+	s.header = parts[0]
 	if s.personalBytes, err = tensorBytes(s.header, m.External.Personal); err != nil {
-		s.Close()
+		return s, err
 	}
+	s.file, err = p.share(parts)
 	return s, err
 }
 
@@ -104,53 +106,8 @@ func tensorBytes(header []byte, names []string) (size int, _ error) {
 	return size, err
 }
 
-// chunkBytes returns the write size for a section of the model file, given the section's size.
-// Large sections are written at once, and smaller ones in 64 KiB chunks.
-//
-// The reason is that Linux caches each write in the largest folios (runs of pages) that the write
-// size allows. Folios of huge-page size are efficient, because the trainer maps them as a whole.
-// Folios of intermediate size are slow: for every page that the trainer modifies, ext4 scans all
-// blocks of the folio.
-func chunkBytes(part int) int {
-	if part >= memory.LargeBytes {
-		return part
-	}
-	return 64 << 10
-}
-
-func (p *Program) write(m *model.Model) (f *os.File, header []byte, err error) {
-	parts, err := m.ExternalFile()
-	if err != nil {
-		return nil, nil, err
-	}
-	path, err := p.newPath(".safetensors")
-	if err != nil {
-		return nil, nil, err
-	}
-	if f, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
-		return nil, nil, err
-	}
-	err = f.Chmod(0o666)
-	for _, part := range parts {
-		for piece := range slices.Chunk(part, chunkBytes(len(part))) {
-			if err == nil {
-				_, err = f.Write(piece)
-			}
-		}
-	}
-	if err != nil {
-		remove(f)
-		return nil, nil, fmt.Errorf("write the model file for the trainer: %w", err)
-	}
-	return f, parts[0], nil
-}
-
-// remove closes and removes a file. If that fails, the file is removed later with the Program's
-// directory.
-func remove(f *os.File) { _, _ = f.Close(), os.Remove(f.Name()) }
-
-// Close removes the model's file.
-func (s *Session) Close() { remove(s.file) }
+// Close ends the session. The model's file is removed, or cleared for the next session.
+func (s *Session) Close() { s.closed.Do(func() { s.program.recycle(s.file) }) }
 
 // Job returns the name of the session's job. The node uses this name to store the tensors that it
 // keeps to itself (see Session.Personal).
@@ -158,7 +115,7 @@ func (s *Session) Job() string { return s.caller.Job }
 
 // request builds a request for the session's model with the given number of rows.
 func (s *Session) request(do string, rows int) *request {
-	q := &request{Do: do, Caller: s.caller, Model: s.file.Name(), body: s.Personal,
+	q := &request{Do: do, Caller: s.caller, body: s.Personal,
 		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.caller.Node),
 		Rounds: s.Rounds, Indices: s.program.indicesOf(s.caller.Node)}
 	n := s.model.Network
@@ -167,6 +124,21 @@ func (s *Session) request(do string, rows int) *request {
 		q.Texts = s.texts
 	}
 	return q
+}
+
+// do sends a request for the session's model, and passes the reply to the callback. If the callback
+// fails, the process is terminated.
+func (s *Session) do(ctx context.Context, q *request, rows *stream, use func(*reply) error) error {
+	return s.program.do(ctx, s.caller, s.Code, func(c *process) error {
+		if err := s.program.attach(ctx, c, s.file, q); err != nil {
+			return err
+		}
+		r, err := c.roundTrip(ctx, q, rows)
+		if err != nil {
+			return err
+		}
+		return use(r)
+	})
 }
 
 // Predict writes the model's outputs for each row of x to out. If the label is a text, they are the
@@ -180,11 +152,7 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 	if s.HasTextLabel() {
 		q.Do = "score"
 	}
-	return s.program.do(ctx, s.caller, s.Code, func(c *process) error {
-		r, err := c.roundTrip(ctx, q, &stream{x: x, rows: q.Rows})
-		if err != nil {
-			return err
-		}
+	return s.do(ctx, q, &stream{x: x, rows: q.Rows}, func(r *reply) error {
 		if s.Reports {
 			s.Exact.Warnings = append(s.Exact.Warnings, r.warnings()...)
 		}
@@ -225,11 +193,7 @@ func (s *Session) evaluate(ctx context.Context, q *request) (e model.Evaluation,
 	if len(q.Indices.Train) > 0 && len(q.Indices.Test) == 0 {
 		return e, nil // a mean over no examples would fail in most evaluators
 	}
-	err = s.program.do(ctx, s.caller, s.Code, func(c *process) error {
-		r, err := c.roundTrip(ctx, q, nil)
-		if err != nil {
-			return err
-		}
+	err = s.do(ctx, q, nil, func(r *reply) error {
 		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples {
 			return fmt.Errorf("the process reported an invalid evaluation (%d correct of %d examples); "+
 				"expected 0 ≤ correct ≤ examples ≤ %d", r.Correct, r.Examples, fedavg.MaxExamples)
@@ -313,22 +277,18 @@ func (s *Session) Train(
 	if l.Shift != nil {
 		shift := s.model
 		shift.Params = l.Shift
-		f, _, err := s.program.write(&shift)
+		f, err := s.program.writeModel(&shift)
 		if err != nil {
 			return 0, 0, err
 		}
-		defer remove(f)
-		q.Shift = f.Name()
+		defer f.remove()
+		q.Shift = f.name
 	}
 	before, err := s.digests()
 	if err != nil {
 		return 0, 0, err
 	}
-	err = s.program.do(ctx, s.caller, s.Code, func(c *process) error {
-		r, err := c.roundTrip(ctx, q, s.examples(l.Seed))
-		if err != nil {
-			return err
-		}
+	err = s.do(ctx, q, s.examples(l.Seed), func(r *reply) error {
 		examples = cmp.Or(r.Examples, q.Rows, len(q.Indices.Train))
 		steps = cmp.Or(r.Steps, l.Steps, q.Epochs*((examples-1)/q.Batch+1))
 		switch {
@@ -360,14 +320,11 @@ func (s *Session) Train(
 	return steps, examples, err
 }
 
-// readTrained reads the trained parameters in chunks and passes each chunk to the callback. It does
-// not use mmap, so a trainer that truncates the file cannot crash this process.
+// readTrained reads the trained parameters in chunks and passes each chunk to the callback.
 func (s *Session) readTrained(take func(at int, params []float32)) error {
 	header := make([]byte, len(s.header))
-	ours, _ := s.file.Stat()
-	named, _ := os.Stat(s.file.Name())
 	if _, err := s.file.ReadAt(header, 0); err != nil || !bytes.Equal(header, s.header) ||
-		!os.SameFile(ours, named) {
+		s.file.isReplaced() {
 		return errors.New("the process replaced the model file or changed its header; it must modify " +
 			"the tensors in place and keep their names and shapes")
 	}

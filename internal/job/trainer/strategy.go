@@ -77,12 +77,12 @@ func (s *Strategy) SetUp(ctx context.Context, setup Setup) error {
 	}
 	q := &request{Do: "setup", Args: setup}
 	if setup.External != nil {
-		f, _, err := s.write(setup.External)
+		f, err := s.writeModel(setup.External)
 		if err != nil {
 			return err
 		}
-		defer remove(f)
-		q.Model = f.Name()
+		defer f.remove()
+		q.Model = f.name
 	}
 	err = s.call(ctx, q, nil)
 	if errors.Is(err, errExited) {
@@ -144,7 +144,7 @@ func (s *Strategy) Aggregate(ctx context.Context, next []float32) error {
 // Close terminates the program and removes its files.
 func (s *Strategy) Close() error {
 	if s.deltas != nil {
-		remove(s.deltas)
+		_ = s.deltas.Close() // Program.Close removes the file
 	}
 	return s.Program.Close()
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"time"
 
 	"choir.example/internal/job/generation"
@@ -41,6 +42,7 @@ type request struct {
 	Indices
 
 	Model   string       `json:"model,omitempty"`
+	Mapped  bool         `json:"mapped,omitempty"`
 	Rows    int          `json:"rows,omitempty"`
 	Input   []int        `json:"input,omitempty"`
 	Outputs int          `json:"outputs,omitempty"`
@@ -68,7 +70,8 @@ type request struct {
 
 	Bytes         int `json:"bytes"`
 	body          []byte
-	maxReplyBytes int // maximum size of the reply's body
+	descriptor    *os.File // sent with the request; may be nil
+	maxReplyBytes int      // maximum size of the reply's body
 }
 
 // reply is a message from a trainer.
@@ -87,6 +90,8 @@ type reply struct {
 	Protocol  int     `json:"protocol"`
 	User      *int64  `json:"user"`
 	Texts     bool    `json:"texts"`
+	Maps      bool    `json:"maps"`
+	Unloaded  bool    `json:"unloaded"`
 	Evaluator bool    `json:"evaluator"`
 	Examples  int     `json:"examples"`
 	Steps     int     `json:"steps"`
@@ -158,7 +163,15 @@ func (c *process) exchange(q *request, rows *stream) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	for next := (net.Buffers{append(line, '\n'), q.body}); ; {
+	line = append(line, '\n')
+	if q.descriptor != nil {
+		sent, err := sendDescriptor(c.conn, line, q.descriptor)
+		if err != nil {
+			return nil, errExited
+		}
+		line = line[sent:]
+	}
+	for next := (net.Buffers{line, q.body}); ; {
 		if _, err := next.WriteTo(c.conn); err != nil {
 			return nil, errExited
 		}

@@ -33,6 +33,7 @@ func (ps *predictors) of(code trainercode.Files) *outside.Program {
 	p := ps.byCode[code.Digest()]
 	if p == nil {
 		p = outside.New(ps.cfg)
+		p.OnDisk = true
 		p.Keep = ps.copies.save
 		p.Saved = func() *outside.Code { return ps.copies.load(code) }
 		ps.byCode[code.Digest()] = p
