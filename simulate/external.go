@@ -43,6 +43,7 @@ type trainerPool struct {
 
 	mu        sync.Mutex // guards the fields below
 	states    nodeStates
+	shared    *trainer.SharedModel            // the last result of share; may be nil
 	latest    map[string]trainer.ExactMetrics // metrics of each node's latest training, by node name
 	counted   []trainer.ExactMetrics          // metrics of the current round's updates
 	predicted []string                        // warnings from the current round's predictions
@@ -134,20 +135,34 @@ func (t *trial) initialParams() []float32 {
 // example when the global model is evaluated.
 const serverIndex = -1
 
+// share returns the model with the given parameters. It returns the same value for the same slice,
+// so that each trainer receives the parameters only once. A run never modifies them, because each
+// round makes a new model.
+func (p *trainerPool) share(params []float32) (_ *trainer.SharedModel, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.shared == nil || !p.shared.Has(params) {
+		m := *p.initialParams
+		m.Params = params
+		p.shared, err = trainer.Share(&m)
+	}
+	return p.shared, err
+}
+
 // withSession opens a session on the trainer process p for the given model parameters and node. It
 // passes the session to the callback, and closes the session when the callback returns.
 func (t *trial) withSession(
 	p *trainer.Program, params []float32, node int, round uint64, use func(*trainer.Session) error,
 ) error {
-	m, who := *t.trainers.initialParams, trainer.Caller{Job: jobName, Round: round}
-	m.Params = params
-	if node != serverIndex {
-		who.Node = t.names[node]
-	}
-	s, err := p.Open(&m, who)
+	m, err := t.trainers.share(params)
 	if err != nil {
 		return err
 	}
+	who := trainer.Caller{Job: jobName, Round: round}
+	if node != serverIndex {
+		who.Node = t.names[node]
+	}
+	s := p.OpenShared(m, who)
 	defer s.Close()
 	s.Settings, s.Reports = t.trainers.settings, true
 	s.Rounds = uint64(t.rounds)

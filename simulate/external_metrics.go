@@ -1,12 +1,16 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"regexp"
 	"slices"
+	"sync"
+	"sync/atomic"
 
+	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/trainer"
 )
 
@@ -96,17 +100,9 @@ func (t *trial) evaluateNodes(
 	ctx context.Context, round int, params []float32,
 ) (total trainer.ExactMetrics, err error) {
 	t.trainers.nodeRows = nil
-	each := make([]trainer.ExactMetrics, len(t.names))
-	for node := range each {
-		err := t.withSession(t.trainers.program(0), params, node, uint64(round),
-			func(s *trainer.Session) error {
-				_, err := s.Evaluate(ctx)
-				each[node] = s.Exact
-				return err
-			})
-		if err != nil {
-			return total, err
-		}
+	each, err := t.evaluateEach(ctx, round, params)
+	if err != nil {
+		return total, err
 	}
 	reports := slices.DeleteFunc(slices.Clone(each),
 		func(r trainer.ExactMetrics) bool { return r.Examples == 0 })
@@ -126,6 +122,36 @@ func (t *trial) evaluateNodes(
 		t.recordMetric(t.evaluationName(name), t.trainers.evaluated[name])
 	}
 	return total, nil
+}
+
+// evaluateEach returns the evaluator's results for each node. All workers take nodes in order, and
+// stop after a failure, so the first error is the same for any number of workers.
+func (t *trial) evaluateEach(
+	ctx context.Context, round int, params []float32,
+) ([]trainer.ExactMetrics, error) {
+	each := make([]trainer.ExactMetrics, len(t.names))
+	errs := make([]error, len(each))
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for _, p := range t.trainers.programs {
+		workers.Go(func() {
+			for node := int(next.Add(1)) - 1; node < len(each); node = int(next.Add(1)) - 1 {
+				seed := seeds.Derive("choir/evaluate/v1", t.cfg.Seed, t.names[node], uint64(round))
+				errs[node] = t.withSession(p, params, node, uint64(round),
+					func(s *trainer.Session) error {
+						s.EvaluationSeed = max(uint32(seed), 1)
+						_, err := s.Evaluate(ctx)
+						each[node] = s.Exact
+						return err
+					})
+				if errs[node] != nil {
+					next.Store(int64(len(each)))
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return each, cmp.Or(errs...)
 }
 
 // totalOf combines evaluations that have examples, without their custom metrics. The accuracy

@@ -162,6 +162,7 @@ class Task:
     learning_rate = mu = 0.0
     deadline = math.inf  # seconds since 1970
     shift = None
+    reset = False
     texts = ()  # for each text column that keeps its texts: its name, and its place in the node's rows
     steps = 0  # set it unless torch.optim takes the steps, or there is one for each batch of each epoch
     corrected = False  # set it if the loop adds FedProx's term by itself
@@ -344,6 +345,7 @@ class _File:
     """The tensors of a safetensors file, as views of its memory."""
 
     def __init__(self, memory):
+        self.memory = memory
         size = struct.unpack_from("<Q", memory)[0]
         self.heads = json.loads(bytes(memory[8:8 + size]))
         about = json.loads(self.heads.pop("__metadata__", {}).get("choir.external", "{}"))
@@ -377,6 +379,14 @@ class _File:
             return torch.empty(shape, dtype=kind)
         return torch.frombuffer(self.bytes(name), dtype=kind).reshape(shape)
 
+    def writable(self, name: str) -> object:
+        """Returns a tensor that a loop may change: an array, or without numpy a flat view."""
+        return self.numpy(name) if "numpy" in sys.modules else self.flat(name)
+
+    def near(self, name: str, device: object) -> object:
+        """Returns a read-only tensor of PyTorch, which is on the device if the file has a copy there."""
+        return self.torch(name)
+
     def check(self, tensors):
         """Raises unless the trainer has the model's tensors in the model's shapes."""
         known = {*self.heads, *self.frozen}
@@ -399,6 +409,45 @@ class _File:
             if ties.get(name, name) in own:
                 raise ValueError(f"tensor {name} is tied to the personal tensor "
                                  f"{own[ties.get(name, name)]}; list both in architecture.personal")
+
+
+class _KeptFile(_File):
+    """A private copy of a model file, from which each node of an experiment starts.
+
+    Loops never get views of it, so they cannot change it, and the next model can reuse its memory.
+    """
+
+    def __init__(self, name: str, file: _File, previous: "_KeptFile | None") -> None:
+        size = len(file.memory)
+        memory = previous.memory if previous and len(previous.memory) == size else bytearray(size)
+        memoryview(memory)[:] = file.memory
+        super().__init__(memory)
+        self.name = name
+        self.initial_personal = b"".join(map(self.bytes, self.personal))
+        self._copies = {}  # by name and device
+
+    def writable(self, name: str) -> object:
+        if "numpy" in sys.modules:
+            return self.numpy(name).copy()
+        return memoryview(bytearray(self.bytes(name))).cast(self.flat(name).format)
+
+    def near(self, name: str, device: object) -> object:
+        if name in self.personal or not _has_room(device, len(self.memory)):
+            return self.torch(name)
+        if (name, device) not in self._copies:
+            self._copies[name, device] = self.torch(name).to(device)
+        return self._copies[name, device]
+
+
+@functools.cache
+def _has_room(device: object, model_bytes: int) -> bool:
+    """Reports whether a device is a GPU that can spare the memory for a model's copy and a sum of updates.
+
+    They take four times the model's size, and may use a quarter of this worker's share of the free memory.
+    """
+    if device.type != "cuda":
+        return False
+    return 4 * model_bytes <= sys.modules["torch"].cuda.mem_get_info(device)[0] / Task.workers / 4
 
 
 class _Mapping:
@@ -938,8 +987,7 @@ class _Tensors:
             file.write(body)
 
     def load(self, file, task):
-        view = file.numpy if "numpy" in sys.modules else file.flat
-        tensors = {name: view(name) for name in file.heads}
+        tensors = {name: file.writable(name) for name in file.heads}
         if self._declared.keys() - file.frozen.keys():
             file.check(self._declared)
         for name in self._loaded - self._declared.keys():  # of an earlier model
@@ -952,8 +1000,8 @@ class _Tensors:
         for name in self._loaded:
             self.model[name] = None
 
-    def store(self, file):
-        """Writes the trained model into its file."""
+    def store(self, file, start):
+        """Writes the trained model into its file. start has the values from before training."""
         tensors = self.tensors()
         if "numpy" in sys.modules:
             tensors = {name: sys.modules["numpy"].asarray(t) for name, t in tensors.items()}
@@ -963,14 +1011,15 @@ class _Tensors:
                 if view.dtype == tensors[name].dtype:
                     view[...] = tensors[name]
                 else:  # rounding to the model's type is not a change
-                    view[...] = view + (tensors[name] - view.astype(tensors[name].dtype))
+                    before = start.numpy(name)
+                    view[...] = before + (tensors[name] - before.astype(tensors[name].dtype))
             return
         for name in file.heads:
             view = file.flat(name)
             if len(tensors[name]) != len(view):
                 raise ValueError(f"tensor {name} has {len(tensors[name])} values; expected {len(view)}")
-            if not isinstance(tensors[name], memoryview):
-                view[:] = array.array(view.format, tensors[name])
+            is_view = isinstance(tensors[name], memoryview)
+            view[:] = tensors[name] if is_view else array.array(view.format, tensors[name])
 
     def verify_frozen(self, file):
         """Raises if a tensor that is never sent differs from that of the job's first file."""
@@ -1070,20 +1119,16 @@ class _Torch(_Tensors):
         tensors = self.tensors()
         file.check(tensors)
         for name in file.heads:
-            tensors[name].copy_(file.torch(name))
+            tensors[name].copy_(file.near(name, tensors[name].device))
         for name, parameter in self._parameters():
             if name in file.frozen:
                 parameter.requires_grad_(False)
 
-    def store(self, file):
+    def store(self, file, start):
         tensors = self.tensors()
         file.check(tensors)
         for name in file.heads:
-            view, now = file.torch(name), tensors[name].cpu()
-            if now.dtype == view.dtype:
-                view.copy_(now)
-            else:  # rounding to the module's type is not a change
-                view += now.to(view.dtype) - view.to(now.dtype).to(view.dtype)
+            file.torch(name).copy_(_in_file_type(tensors[name], start.near(name, tensors[name].device)))
 
     def batch(self, values, count, task):
         import torch
@@ -1165,6 +1210,14 @@ class _Torch(_Tensors):
         except Exception:  # its input is something else, or the package onnx is missing
             return None
         return None if doubts else graph + _ANSWERS
+
+
+def _in_file_type(trained: object, before: object) -> object:
+    """Returns a trained tensor in the type of its values from before training."""
+    if trained.dtype == before.dtype:
+        return trained
+    # Rounding to the module's type is not a change.
+    return before + (trained.to(before) - before.to(trained.dtype).to(before.dtype))
 
 
 # ONNX's metadata_props {"choir.answers": "true"}: the graph answers as the trainer does.
@@ -1600,7 +1653,7 @@ class _CorrectedSteps(_Steps):
         task, name = self._task, self._names[p]
         if p not in self._terms:
             shift = task._shift.torch(name).to(p) if task.shift else 0
-            self._terms[p] = self._file.torch(name).to(p), shift
+            self._terms[p] = self._file.near(name, p.device).to(p), shift
         start, shift = self._terms[p]
         mu = 0 if self._term_in_loss() else task.mu
         self._given.setdefault(p, bool(mu))
@@ -1850,7 +1903,7 @@ def _answer(connection, adapter):
     connection.setblocking(True)
     threading.Thread(target=_end_with, args=[connection], daemon=True).start()
     wire = _Wire(connection)
-    loaded = mapping = None
+    loaded = mapping = kept = None
     while True:
         request, personal = wire.receive()
         try:
@@ -1875,8 +1928,14 @@ def _answer(connection, adapter):
                 task.model = mapping.path
             if request["model"] != loaded:  # a name is never used for another model
                 file = _File(mapping.memory) if request.get("mapped") else _File.open(task.model)
-                _load(adapter, file, task, personal)
+                if not task.reset:
+                    _load(adapter, file, task, personal)
                 loaded = request["model"]
+            if task.reset:
+                if not kept or kept.name != loaded:
+                    kept = _KeptFile(loaded, file, kept)
+                _load(adapter, kept, task, personal or kept.initial_personal)
+            task._origin = kept if task.reset else file
             task._stored_state = adapter.state
             rows = Rows(wire, task, adapter) if task.rows else None
             wire.send(*_handle(adapter, file, rows, task))
@@ -1908,7 +1967,7 @@ def _hello(request):
         os.dup2(log, 2)
         sys.stdout = sys.stderr = open(log, "w", buffering=1, errors="replace")
     return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True, "text_labels": True, "maps": True,
-            "evaluator": "evaluate" in _given, "generator": "generate" in _given}
+            "resets": True, "evaluator": "evaluate" in _given, "generator": "generate" in _given}
 
 
 def _load(adapter, file, task, personal):
@@ -1931,14 +1990,14 @@ def _seed(task):
 
 def _train(adapter, file, rows, task):
     _seed(task)
-    examples = adapter.train(file, rows, task)
+    examples = adapter.train(task._origin, rows, task)
     if task._partition and not Task._indices_read:
         warnings.warn("the trainer has not read its node's indices, so the partition has no effect")
     if task.local_steps:
         _check_steps(adapter, rows, task)
     if "state" in vars(task):  # otherwise the loop has not used it, and the stored bytes remain
         adapter.state = _encode_state(task.state)
-    adapter.store(file)
+    adapter.store(file, task._origin)
     own = rows is None or isinstance(adapter, _Flower)
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
@@ -1973,6 +2032,8 @@ def _count(value, what):
 
 
 def _evaluate(adapter, file, rows, task):
+    if task.seed:
+        _seed(task)
     result = adapter.evaluate(task)
     try:
         examples, correct, loss = () if isinstance(result, dict) else result

@@ -63,7 +63,7 @@ func (s *Session) Generate(
 			}
 			return goOn, nil
 		}
-		if err := s.program.attach(patient, c, s.file, q); err != nil {
+		if err := s.attach(patient, c, q); err != nil {
 			return err
 		}
 		r, err := c.roundTrip(patient, q, &stream{x: x, rows: 1})

@@ -31,6 +31,11 @@ type process struct {
 	maps                         bool       // whether the trainer can map a file that it receives as a descriptor
 	mapped                       *modelFile // the last such file; may be nil
 
+	resets bool // whether the trainer can keep a SharedModel
+	// shared is the model that the trainer keeps, and sharedFile is its file. Both may be nil.
+	shared     *SharedModel
+	sharedFile *modelFile
+
 	code      Code              // as reported in the handshake
 	kept      bool              // Program.Keep has saved that code
 	installed map[string]string // the result of Program.Installed before the process started
@@ -83,6 +88,9 @@ func (c *process) stop() (end string) {
 		<-c.handshake
 	}
 	defer os.RemoveAll(c.hookDir)
+	if c.sharedFile != nil {
+		c.sharedFile.remove()
+	}
 	c.output.finish()
 	if c.cmd == nil {
 		// If this fails, Program.Close removes the named pipe later, along with its directory.

@@ -354,6 +354,7 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 	}
 	c.acceptsTexts, c.acceptsTextLabels, c.generates = r.Texts, r.TextLabels, r.Generator
 	c.maps = r.Maps
+	c.resets = r.Resets
 	p.evaluates.Store(r.Evaluator)
 	if r.User != nil {
 		p.user.Store(*r.User)

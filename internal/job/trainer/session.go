@@ -35,6 +35,8 @@ type Session struct {
 	Code trainercode.Files
 
 	Rounds uint64 // number of the run's last planned round; 0 outside a run
+	// EvaluationSeed, unless it is 0, makes Evaluate independent of the trainer's earlier requests.
+	EvaluationSeed uint32
 
 	Settings json.RawMessage         // the job's trainer settings; may be nil
 	Reports  bool                    // whether to collect the trainer's custom metrics
@@ -47,6 +49,8 @@ type Session struct {
 	caller  Caller
 	model   model.Model // the model without its parameters
 	file    *modelFile
+	shared  *SharedModel // nil if the session has a file of its own
+	trained bool         // whether Train has changed the session's model
 	closed  sync.Once
 	header  []byte
 	texts   []textColumn
@@ -88,6 +92,8 @@ type tensorHead struct {
 	Offsets [2]int64 `json:"data_offsets"`
 }
 
+func (h tensorHead) size() int64 { return h.Offsets[1] - h.Offsets[0] }
+
 func parseHeader(header []byte) (heads map[string]tensorHead, _ error) {
 	if err := json.Unmarshal(header[8:], &heads); err != nil {
 		return nil, fmt.Errorf("read the model's header: %w", err)
@@ -101,13 +107,17 @@ func tensorBytes(header []byte, names []string) (size int, _ error) {
 	}
 	heads, err := parseHeader(header)
 	for _, name := range names {
-		size += int(heads[name].Offsets[1] - heads[name].Offsets[0])
+		size += int(heads[name].size())
 	}
 	return size, err
 }
 
 // Close ends the session. The model's file is removed, or cleared for the next session.
-func (s *Session) Close() { s.closed.Do(func() { s.program.recycle(s.file) }) }
+func (s *Session) Close() {
+	if s.shared == nil {
+		s.closed.Do(func() { s.program.recycle(s.file) })
+	}
+}
 
 // Job returns the name of the session's job. The node uses this name to store the tensors that it
 // keeps to itself (see Session.Personal).
@@ -130,7 +140,7 @@ func (s *Session) request(do string, rows int) *request {
 // fails, the process is terminated.
 func (s *Session) do(ctx context.Context, q *request, rows *stream, use func(*reply) error) error {
 	return s.program.do(ctx, s.caller, s.Code, func(c *process) error {
-		if err := s.program.attach(ctx, c, s.file, q); err != nil {
+		if err := s.attach(ctx, c, q); err != nil {
 			return err
 		}
 		r, err := c.roundTrip(ctx, q, rows)
@@ -186,7 +196,9 @@ func (s *Session) Probe(ctx context.Context) error {
 // Evaluate has the trainer evaluate the model on the trainer's own data. The result omits a loss
 // that nodes cannot report; see task.Reported. Experiments read s.Exact instead.
 func (s *Session) Evaluate(ctx context.Context) (model.Evaluation, error) {
-	return s.evaluate(ctx, s.request("evaluate", 0))
+	q := s.request("evaluate", 0)
+	q.Seed = s.EvaluationSeed
+	return s.evaluate(ctx, q)
 }
 
 func (s *Session) evaluate(ctx context.Context, q *request) (e model.Evaluation, err error) {
@@ -284,7 +296,7 @@ func (s *Session) Train(
 		defer f.remove()
 		q.Shift = f.name
 	}
-	before, err := s.digests()
+	before, err := s.digestsBefore()
 	if err != nil {
 		return 0, 0, err
 	}
@@ -303,6 +315,7 @@ func (s *Session) Train(
 		case len(r.body) > 0 && s.program.RejectState != nil:
 			return s.program.RejectState
 		}
+		s.trained = true
 		if err := s.checkUntied(before); err != nil {
 			return err
 		}

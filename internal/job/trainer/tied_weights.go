@@ -7,30 +7,46 @@ import (
 	"slices"
 )
 
-// digests returns the digest of each float32 tensor in the model file, keyed by tensor name. It
-// skips tensors with a single value. checkUntied uses the digests to check that personal tensors
-// stay on the node. If the model has no personal tensors, the map is empty.
-func (s *Session) digests() (map[string]string, error) {
+// tensorDigests returns the digests of the float32 tensors that have the size of a personal tensor,
+// by name. It skips tensors with a single value. body holds the part of the file after the header.
+func tensorDigests(header []byte, body io.ReaderAt, personal []string) (map[string]string, error) {
 	all := map[string]string{}
-	if len(s.model.External.Personal) == 0 {
+	if len(personal) == 0 {
 		return all, nil
 	}
-	heads, err := parseHeader(s.header)
+	heads, err := parseHeader(header)
 	if err != nil {
 		return nil, err
 	}
+	sizes := map[int64]bool{}
+	for _, name := range personal {
+		sizes[heads[name].size()] = true
+	}
 	for name, head := range heads {
-		from, size := int64(len(s.header))+head.Offsets[0], head.Offsets[1]-head.Offsets[0]
-		if head.DType != "F32" || size <= 4 {
+		if head.DType != "F32" || head.size() <= 4 || !sizes[head.size()] {
 			continue
 		}
 		h := sha256.New()
-		if _, err := io.Copy(h, io.NewSectionReader(s.file, from, size)); err != nil {
+		if _, err := io.Copy(h, io.NewSectionReader(body, head.Offsets[0], head.size())); err != nil {
 			return nil, fmt.Errorf("read tensor %s: %w", name, err)
 		}
 		all[name] = string(h.Sum(nil))
 	}
 	return all, nil
+}
+
+// digests returns the tensorDigests of the session's file.
+func (s *Session) digests() (map[string]string, error) {
+	body := io.NewSectionReader(s.file, int64(len(s.header)), s.file.size)
+	return tensorDigests(s.header, body, s.model.External.Personal)
+}
+
+// digestsBefore returns the tensorDigests of the model that the next training starts from.
+func (s *Session) digestsBefore() (map[string]string, error) {
+	if s.shared != nil && !s.trained {
+		return s.shared.digests, nil // the file may hold another session's result
+	}
+	return s.digests()
 }
 
 // checkUntied returns an error if training copied a personal tensor, which must stay on the node,

@@ -43,6 +43,7 @@ type request struct {
 
 	Model   string       `json:"model,omitempty"`
 	Mapped  bool         `json:"mapped,omitempty"`
+	Reset   bool         `json:"reset,omitempty"`
 	Rows    int          `json:"rows,omitempty"`
 	Input   []int        `json:"input,omitempty"`
 	Outputs int          `json:"outputs,omitempty"`
@@ -91,6 +92,7 @@ type reply struct {
 	User      *int64  `json:"user"`
 	Texts     bool    `json:"texts"`
 	Maps      bool    `json:"maps"`
+	Resets    bool    `json:"resets"`
 	Unloaded  bool    `json:"unloaded"`
 	Evaluator bool    `json:"evaluator"`
 	Examples  int     `json:"examples"`
