@@ -259,6 +259,11 @@ func (n *Node) connectWorker() {
 	progress := &worker.Progress{}
 	fetcher := &blobs.Fetcher{Cache: n.cache, Client: n.client, Releases: n.releases,
 		Progress: progress, CheckSize: n.trainer.CheckFile, Log: n.deps.Log, KeepAll: n.env.keepAllBlobs}
+	// Devices rarely take part in consecutive rounds, and simulated nodes share one process.
+	if n.env.durable && !n.cfg.Device {
+		fetcher.Reserve = n.trainer.Examples.ClaimSpare
+	}
+	n.trainer.IsKept = fetcher.Keeps
 	n.worker = &worker.Worker{
 		Trainer: n.trainer, Fetcher: fetcher, Outbox: n.outbox, Schedule: n.schedule,
 		Progress: progress, Metrics: n.metrics.tasks, Log: n.deps.Log, Now: n.deps.Now,

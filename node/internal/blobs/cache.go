@@ -5,22 +5,19 @@
 // Until a job ends, the node caches the blobs of its last training task, including the model. The
 // next model can then be downloaded as a diff, or without its frozen tensors, which training does
 // not change. The node also caches the model variants that its last evaluation task compared, which
-// are called candidates.
+// are called candidates. If memory allows, the model also stays there; see base.go.
 //
 // Files are named by blob id. If a file is damaged, or was not cached for lack of disk space, it is
 // downloaded again.
 package blobs
 
 import (
-	"encoding/binary"
 	"encoding/hex"
 	"os"
 	"path/filepath"
 	"slices"
 	"unicode/utf8"
 
-	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/shadow"
 	"choir.example/node/internal/partial"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
@@ -34,6 +31,7 @@ type Cache struct {
 	// resumable is the directory that holds unfinished transfers, large schemas and large model
 	// headers. It is the zero value if the cache does not save these to disk.
 	resumable partial.Dir
+	resident  residentSlot
 }
 
 // NewCache returns the cache in a node's directory. If keepTransfers is false, unfinished transfers
@@ -72,12 +70,10 @@ func (c *Cache) keptDir() string { return filepath.Join(c.dir, "kept") }
 func jobDir(job string) string { return hex.EncodeToString([]byte(job)) }
 
 // These are the names used in each job's cache. One directory holds the blobs of the last training
-// task, and another holds the model variants of the last evaluation task. baseFile identifies the
-// model that the node last trained from.
+// task, and another holds the model variants of the last evaluation task.
 const (
 	keptTraining   = "training"
 	keptCandidates = "candidates"
-	baseFile       = "base"
 )
 
 // kept returns one of the two directories that cache a job's blobs. Pass keptTraining as `part` for
@@ -102,6 +98,10 @@ func (c *Cache) Jobs() (jobs []string) {
 			jobs = append(jobs, string(name))
 		}
 	}
+	// A full disk may have left the model in memory without a directory.
+	if m := c.resident.get(); m != nil && !slices.Contains(jobs, m.job) {
+		jobs = append(jobs, m.job)
+	}
 	return jobs
 }
 
@@ -115,60 +115,9 @@ func (c *Cache) Find(id []byte) (body []byte, in partial.Dir) {
 				return body, in
 			}
 		}
+		if body = c.findBase(job, id); body != nil {
+			return body, partial.Dir{}
+		}
 	}
 	return nil, partial.Dir{}
-}
-
-// recordBase records the id of a task's starting model, so that the next model can be downloaded as
-// a diff. It also records the size in bytes of the model's frozen (untrained) tensors, which are at
-// the end of the model file.
-func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
-	frozen := 0
-	if job != nil {
-		frozen = shadow.FrozenBytes(file, job.Network)
-	}
-	c.keptFor(t).Write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
-}
-
-// base returns the id of the model that the node last trained from in a job, and the size in bytes
-// of that model's frozen (untrained) tensors. id is nil if recordBase has not recorded a model.
-func (c *Cache) base(job string) (id []byte, frozen uint64) {
-	b, _ := c.kept(job, keptTraining).Peek(baseFile)
-	if len(b) <= 32 {
-		return nil, 0
-	}
-	frozen, _ = binary.Uvarint(b[32:])
-	return b[:32], frozen
-}
-
-// baseOf returns the id of a cached model from which the task's model can be built by applying
-// diffs. It returns nil if there is no such model.
-func (c *Cache) baseOf(t *choirv1.Task) (id []byte) {
-	if t.Shadowed {
-		id, _ = c.base(t.Key.GetJob())
-	}
-	return id
-}
-
-// unverifiedBase returns the file of the model that the node last trained from in a job, or nil. It
-// may be truncated, so the caller must check the id of whatever it builds from it.
-func (c *Cache) unverifiedBase(job string, id []byte) []byte {
-	file, damage := c.kept(job, keptTraining).Peek(hex.EncodeToString(id))
-	if damage >= 0 {
-		return nil
-	}
-	return file
-}
-
-// FrozenTensors returns the bytes of a job's frozen tensors, which training does not change. Every
-// model file of the job ends with these bytes, so they need not be downloaded again. The result is
-// nil if the job has no frozen tensors or they are not cached. The caller must check the id of the
-// completed file.
-func (c *Cache) FrozenTensors(job string) []byte {
-	id, frozen := c.base(job)
-	if frozen == 0 {
-		return nil
-	}
-	file := c.unverifiedBase(job, id)
-	return file[uint64(len(file))-min(frozen, uint64(len(file))):]
 }

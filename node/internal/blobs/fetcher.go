@@ -27,6 +27,8 @@ type Fetcher struct {
 	// KeepAll enables caching for every job. If it is false, blobs are cached only for jobs whose
 	// models are sent as diffs.
 	KeepAll bool
+	// Reserve reserves the memory to keep a model between rounds. If it is nil, none is kept.
+	Reserve Reserver
 
 	// task is the current task, including the job's full schema. Fetcher.Begin sets it, and
 	// Fetcher.End resets it to nil.
@@ -83,7 +85,7 @@ func transfersOf(t *choirv1.Task) []string {
 	return names
 }
 
-// Fetch returns the content of a blob that the current task needs.
+// Fetch returns the content of a blob that the current task needs. See also Keeps.
 func (f *Fetcher) Fetch(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error) {
 	defer f.Progress.Computing()
 	if f.task == nil || !f.KeepAll && !job.Adaptive && !shadow.IsAppendOnly(job.Algorithm) {
@@ -111,7 +113,7 @@ func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte
 // fetchCached returns a blob that a task needs. To avoid a full download, it first tries these
 // sources in order:
 //
-//   - the cache
+//   - memory and the cache
 //   - diffs from an earlier model
 //   - the release that is saved on disk
 //   - computing the blob locally
@@ -120,10 +122,19 @@ func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte
 func (f *Fetcher) fetchCached(
 	ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job,
 ) (body []byte, err error) {
-	body, from := f.Cache.Find(id)
 	isModel := bytes.Equal(id, t.Model)
-	if body == nil && isModel {
-		body = f.fetchByDiffs(ctx, t)
+	isBase := isModel && len(t.Candidates) == 0
+	if m := f.Cache.resident.of(t.Key.GetJob()); isBase && m != nil && bytes.Equal(m.id, id) {
+		return f.unlessRecalled(id, m.file)
+	}
+	body, from := f.Cache.Find(id)
+	var logged *base
+	if body == nil && isBase {
+		body, logged = f.fetchByDiffs(ctx, t)
+	}
+	if logged != nil {
+		f.recordBase(t, *logged, body)
+		return f.unlessRecalled(id, body)
 	}
 	if body == nil && len(id) == 32 {
 		body = f.Releases.SavedBlob(t.Job.GetModel(), [32]byte(id))
@@ -157,33 +168,53 @@ func (f *Fetcher) fetchCached(
 	if diskspace.Check(f.Cache.dir, 2*uint64(len(body))) == nil && to != from {
 		to.LinkOrWrite(hex.EncodeToString(id), body, from)
 	}
-	// Reject the blob if it belongs to a recalled release. This check comes after the download,
-	// because the recall order may arrive while the download is running.
+	if isBase {
+		b := base{id: id}
+		if job != nil {
+			b.frozen = uint64(shadow.FrozenBytes(body, job.Network))
+		}
+		f.recordBase(t, b, body)
+	}
+	return f.unlessRecalled(id, body)
+}
+
+// unlessRecalled rejects a blob that belongs to a recalled release, and destroys its copies. The
+// check comes last, because the recall order may arrive while a download is running.
+func (f *Fetcher) unlessRecalled(id, body []byte) ([]byte, error) {
 	if err := f.Releases.RefuseRecalled([32]byte(id)); err != nil {
 		return nil, err
-	}
-	if isModel {
-		f.Cache.recordBase(t, body, job)
 	}
 	return body, nil
 }
 
-// fetchByDiffs builds a task's model by applying diffs to the model that the node last trained
-// from. It returns nil if the model must be downloaded in full.
-func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
-	base := f.Cache.baseOf(t)
-	if len(base) != len(t.Model) {
-		return nil
+// recordBase makes a task's model the base of its job.
+func (f *Fetcher) recordBase(t *choirv1.Task, b base, file []byte) {
+	f.Cache.keptFor(t).Write(baseFile, 0, b.encode())
+	f.Cache.resident.keep(&residentModel{job: t.Key.GetJob(), base: b, file: file}, f.Reserve)
+}
+
+// fetchByDiffs builds a task's model by applying diffs to the job's base. The file is nil if the
+// model must be downloaded in full. If the diffs were logged, so that the file need not be written,
+// fetchByDiffs also returns the next base.
+func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) (file []byte, logged *base) {
+	job := t.Key.GetJob()
+	b := f.Cache.base(job)
+	// Whatever happens next, only one model should be in memory.
+	resident := f.Cache.resident.of(job)
+	f.Cache.resident.drop(f.Cache.resident.get())
+	if !t.Shadowed || len(b.id) != len(t.Model) {
+		return nil, nil
 	}
-	file := f.Cache.unverifiedBase(t.Key.GetJob(), base)
-	if file == nil {
-		return nil
+	if resident != nil {
+		file = resident.file
+	} else if file = f.Cache.rebuild(job, b); file == nil {
+		return nil, nil
 	}
 	d := f.downloadForTask(t.Model)
-	d.Base = base
+	d.Base = b.id
 	chain, err := f.Client.Fetch(ctx, d)
 	if ctx.Err() != nil || err == nil && len(chain) == 0 {
-		return nil
+		return nil, nil
 	}
 	d.Disk.Remove(d.File())
 	if err == nil {
@@ -193,9 +224,19 @@ func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
 		err = errors.New("the model reconstructed from the diffs does not match the task's model")
 	}
 	if err != nil {
-		f.Log.Warn("cannot use model diffs; downloading the full model", "job", t.Key.GetJob(),
+		f.Log.Warn("cannot use model diffs; downloading the full model", "job", job,
 			"round", t.Key.GetRound(), "error", err)
-		return nil
+		return nil, nil
 	}
-	return file
+	// A node that reads its base from disk in every round should not also replay a log each time.
+	if resident == nil {
+		return file, nil
+	}
+	next, ok := f.Cache.logDiffs(t, b, chain, len(file))
+	if !ok {
+		return file, nil
+	}
+	// A strategy's state changes in every round.
+	f.Cache.keptFor(t).KeepOnly(append(transfersOf(t), next.checkpoint(), diffsFile, baseFile)...)
+	return file, &next
 }

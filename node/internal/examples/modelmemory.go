@@ -130,6 +130,15 @@ func (p *Pool) TryClaim(bytes int64, yield func()) (done func(), ok bool) {
 	return func() { p.end(c) }, true
 }
 
+// ClaimSpare is TryClaim for memory that only saves time. It takes at most a quarter of the budget,
+// even if that is only a default.
+func (p *Pool) ClaimSpare(bytes int64, yield func()) (done func(), ok bool) {
+	if bytes > p.budget.Memory/4 {
+		return nil, false
+	}
+	return p.TryClaim(bytes, yield)
+}
+
 func (p *Pool) askToYield() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -212,7 +212,8 @@ func (r externalBackend) update(
 ) (*fedavg.Update, error) {
 	s := r.session
 	s.X, s.Y, s.Source = work.X, work.Y, work.Source
-	work.Trainer, work.Spend = s, r.w.Algorithm == nil
+	work.Trainer = s
+	work.Spend = r.w.Algorithm == nil && r.w.file != nil
 	u, err := client.Update(ctx, work)
 	if err != nil {
 		return u, err

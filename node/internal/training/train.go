@@ -384,9 +384,12 @@ func (w *Trainer) decodeModel(
 	if err != nil {
 		return nil, fmt.Errorf("model %x: %w", id, err)
 	}
-	if m.External == nil {
+	switch {
+	case w.IsKept != nil && w.IsKept(body):
+		w.file = nil
+	case m.External == nil:
 		defer memory.Release(len(body))
-	} else {
+	default:
 		w.file = body
 	}
 	if m.Schema != nil && (schema == nil || m.Schema.Digest() != schema.Digest() &&

@@ -75,6 +75,9 @@ type Trainer struct {
 
 	// Fetch returns the blob with the given id. The blob is needed by one of the job's tasks.
 	Fetch func(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error)
+	// IsKept reports whether the fetcher keeps a blob for the next round, so that it must not be
+	// overwritten. It may be nil.
+	IsKept func(body []byte) bool
 	// Pause is called before each training step, to give predictions priority. It may be nil.
 	Pause func()
 	Rand  protect.RandSource
@@ -100,7 +103,7 @@ type Trainer struct {
 	lastJob    *ParsedJob // job of the last task
 	runner     runner     // holds the current task's model; may be nil
 	// file is the content of the current external model's file. The decoded model points into this
-	// buffer.
+	// buffer. It is nil if the task may not overwrite the buffer; see IsKept.
 	file    []byte
 	ownSlot Slot
 	slot    *Slot // training workspace of the current task
