@@ -20,9 +20,11 @@ func (c *Coordinator) openRounds() error {
 		Experiment: c.deps.Available != nil, Dir: c.cfg.Dir, Gate: c.gate, Box: c.box,
 	})
 	c.presence.Load()
+	cfg := c.roundsConfig()
 	updates, err := intake.Open(intake.Config{
 		Dir: filepath.Join(c.cfg.Dir, "spool"), Gate: c.gate, Keys: c.epochs.All,
 		MaxBytes: c.cfg.MaxUpdate, MaxVerifying: c.cfg.Uploads, Progress: c.presence,
+		MaxInMemory: cfg.Memory / 32,
 		Reserve: func(node string, bytes int64) (func(), error) {
 			return c.limits.acquireBytes(node, bytes, c.cfg.MaxUpdate)
 		},
@@ -31,7 +33,7 @@ func (c *Coordinator) openRounds() error {
 	if err != nil {
 		return err
 	}
-	c.rounds = rounds.New(c.roundsConfig(), rounds.Deps{Proposer: c.proposer, Blobs: c.blobs,
+	c.rounds = rounds.New(cfg, rounds.Deps{Proposer: c.proposer, Blobs: c.blobs,
 		Epochs: c.epochs, Tasks: &c.tasks, Presence: c.presence, Intake: updates, Meter: c.meter})
 	return nil
 }

@@ -1,6 +1,7 @@
 package intake
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -16,8 +17,9 @@ import (
 // spooledEnvelope is a reference to the temporary file of a completely received envelope. The file
 // is neither modified nor deleted until the release method is called.
 type spooledEnvelope struct {
-	spool *spool
-	part  *partialUpload
+	spool  *spool
+	part   *partialUpload
+	memory []byte // the envelope, if it has no file
 
 	// The first read, which verifies the update, sets tag to the file's Poly1305 tag. Later reads must
 	// give the same tag. This is much faster than hashing the payload again, and as safe, because
@@ -37,7 +39,7 @@ func (w *spoolWriter) hold() (*spooledEnvelope, error) {
 		return nil, w.lost
 	}
 	w.part.holders++
-	e := &spooledEnvelope{spool: w.spool, part: w.part}
+	e := &spooledEnvelope{spool: w.spool, part: w.part, memory: w.memory}
 	rand.Read(e.key[:])
 	return e, nil
 }
@@ -61,6 +63,9 @@ func (e *SpoolError) Unwrap() error { return e.error }
 // read calls f with a reader for the envelope. If reading from disk fails or the file has changed,
 // it returns a *SpoolError instead of f's error.
 func (e *spooledEnvelope) read(f func(io.Reader) error) error {
+	if e.memory != nil {
+		return f(bytes.NewReader(e.memory))
+	}
 	file, err := osfile.Open(e.part.path)
 	if err != nil {
 		return &SpoolError{err}

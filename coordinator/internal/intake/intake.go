@@ -1,7 +1,7 @@
 // Package intake receives encrypted updates from nodes and verifies them.
 //
-// An upload (upload.go) is streamed straight to the spool (spool.go), a directory of temporary
-// files. It is therefore not held in memory and can resume after a broken connection. The complete
+// An upload (upload.go) is streamed straight to the spool (spool.go), which holds a few uploads in
+// memory and the others in temporary files. It can resume after a broken connection. The complete
 // envelope is then decrypted and checked against its round (verify.go); only a limited number are
 // checked at once. The result is an Update, whose payload can be read repeatedly until Release is
 // called.
@@ -33,6 +33,7 @@ type Config struct {
 	Keys func() []*seal.EpochKey // returns the keys that can decrypt envelopes
 
 	MaxBytes     int64 // maximum size of an envelope
+	MaxInMemory  int64 // maximum total size of the envelopes that are not written to files
 	MaxVerifying int   // maximum number of updates verified concurrently
 
 	Progress Progress
@@ -75,7 +76,12 @@ type Round struct {
 	Round *state.Round
 	// Adder is used to check that the payload has the size and layout that the round expects.
 	Adder updatecodec.Adder
+	// ModelBytes is the size of the job's parameters. Envelopes may take as much memory.
+	ModelBytes int64
 }
+
+// minEnvelopeMemory is the memory that envelopes may take even if the model is smaller.
+const minEnvelopeMemory = 16 << 20
 
 // Open creates an Intake. It deletes any files that an earlier process left in the spool.
 func Open(cfg Config) (*Intake, error) {
@@ -83,6 +89,7 @@ func Open(cfg Config) (*Intake, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.memoryLimit = cfg.MaxInMemory
 	return &Intake{cfg: cfg, spool: s, verifying: make(Slots, cfg.MaxVerifying),
 		budget: plaintextBudget{limit: maxPlaintextBytes}}, nil
 }
@@ -108,7 +115,8 @@ func (in *Intake) Receive(
 		return nil, err
 	}
 	defer done()
-	u := &upload{intake: in, stream: stream, header: h, node: node}
+	u := &upload{intake: in, stream: stream, header: h, node: node,
+		room: max(r.ModelBytes, minEnvelopeMemory)}
 	return u.take(queue, func(envelope *spooledEnvelope) (*Update, error) {
 		if j := r.State.Jobs[r.Job]; j == nil || !j.Declared().Central() {
 			in.cfg.CountBytes(int(envelope.size()))
@@ -132,8 +140,11 @@ func (in *Intake) Drop(id attempt.ID, node string) { in.spool.drop(sender{id, no
 // DropAttempt is like Drop but applies to all nodes.
 func (in *Intake) DropAttempt(id attempt.ID) { in.spool.dropAttempt(id) }
 
-// SetMemory sets the limit on the total size of the payloads cached in memory.
+// SetMemory sets the limits on the total sizes of the envelopes and of the payloads in memory.
 func (in *Intake) SetMemory(bytes int64) {
+	in.spool.mu.Lock()
+	in.spool.memoryLimit = bytes
+	in.spool.mu.Unlock()
 	in.budget.mu.Lock()
 	defer in.budget.mu.Unlock()
 	in.budget.limit = bytes

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
@@ -42,6 +43,8 @@ const (
 // are deleted at startup. This is safe because the nodes have no receipt for these updates yet and
 // will resend them.
 //
+// The first uploads stay in memory instead, up to a limit that does not depend on their number.
+//
 // The total size of the files is limited by a quota, in which each upload reserves its full size
 // when it starts. Slow uploads are guaranteed only half of the quota, so that they cannot block
 // fast uploads. The interrupted uploads of devices are guaranteed nothing: they stay until their
@@ -54,6 +57,8 @@ type spool struct {
 	mu       sync.Mutex // guards the fields below and those of each partialUpload
 	partials map[sender][]*partialUpload
 	used     int64 // bytes of the quota in use
+	// inMemory is the part of `used` that has no files. It never exceeds memoryLimit.
+	inMemory, memoryLimit int64
 	// evicted records the nodes whose upload was deleted for being slow. Their next upload in the
 	// same attempt is treated as slow from the start.
 	evicted map[sender]bool
@@ -71,6 +76,7 @@ type partialUpload struct {
 	sender
 	digest         string // UploadHeader.envelope; empty if the upload cannot resume
 	path           string
+	memory         []byte // holds the envelope instead of the file; may be nil
 	size, received int64
 	slowFrom       time.Time
 	// `writer` appends the incoming chunks to the upload's file. It is nil while the node has no
@@ -99,7 +105,8 @@ type partialUpload struct {
 type spoolWriter struct {
 	spool  *spool
 	part   *partialUpload
-	file   *os.File
+	file   *os.File // nil if the upload is in memory
+	memory []byte
 	offset int64       // file offset of the next chunk
 	stop   func(error) // cancels the stream
 	// lost is set if this stream may no longer write, for example because a newer stream has taken
@@ -132,15 +139,16 @@ var (
 
 // begin starts an upload, or resumes one if the header requests it. The stop callback must cancel
 // the upload's stream; it is called if the upload is evicted or a newer stream takes it over. The
-// caller must call the end method of the returned writer.
+// caller must call the end method of the returned writer. A new upload stays in memory if all such
+// uploads then take at most `room` bytes.
 func (s *spool) begin(
-	from sender, h *choirv1.UploadHeader, stop func(error),
+	from sender, h *choirv1.UploadHeader, room int64, stop func(error),
 ) (*spoolWriter, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	p, err := s.partialFor(from, string(h.Envelope), int64(h.Size), h.Resume)
+	p, err := s.partialFor(from, string(h.Envelope), int64(h.Size), room, h.Resume)
 	if err != nil {
 		s.mu.Unlock()
 		return nil, err
@@ -148,12 +156,14 @@ func (s *spool) begin(
 	if !h.Resume {
 		p.received = 0
 	}
-	w := &spoolWriter{spool: s, part: p, offset: p.received, stop: stop}
+	w := &spoolWriter{spool: s, part: p, memory: p.memory, offset: p.received, stop: stop}
 	// Cancel any earlier stream for this upload. If the node reconnected after a network failure,
 	// its old stream may still appear to be open.
 	p.detach(errTakenOver)
 	p.writer = w
-	w.file, err = osfile.OpenFile(p.path, os.O_RDWR|os.O_CREATE)
+	if p.memory == nil {
+		w.file, err = osfile.OpenFile(p.path, os.O_RDWR|os.O_CREATE)
+	}
 	s.mu.Unlock()
 	if err != nil {
 		w.end(false)
@@ -166,7 +176,7 @@ func (s *spool) begin(
 // If there is none to reuse, it deletes the sender's other uploads that have no open stream, and
 // creates a new upload. s.mu must be held.
 func (s *spool) partialFor(
-	from sender, digest string, size int64, resume bool,
+	from sender, digest string, size, room int64, resume bool,
 ) (*partialUpload, error) {
 	for _, p := range slices.Clone(s.partials[from]) {
 		if digest != "" && p.digest == digest && p.size == size && (resume || p.holders == 0) {
@@ -185,6 +195,10 @@ func (s *spool) partialFor(
 		return nil, errQuotaFull
 	}
 	s.partials[from], s.used = append(s.partials[from], p), s.used+size
+	if s.inMemory+size <= min(room, s.memoryLimit) {
+		p.memory = memory.Make[byte](int(size))
+		s.inMemory += size
+	}
 	return p, nil
 }
 
@@ -282,7 +296,10 @@ func (s *spool) free(p *partialUpload) {
 		return
 	}
 	s.used -= p.size
-	if s.Check() == nil {
+	if p.memory != nil {
+		p.memory = nil
+		s.inMemory -= p.size
+	} else if s.Check() == nil {
 		// A failure is ignored, because the next startup deletes all leftover upload files.
 		_ = os.Remove(p.path)
 	}
@@ -329,7 +346,9 @@ func (w *spoolWriter) write(chunk []byte) error {
 	if lost != nil {
 		return lost
 	}
-	if _, err := w.file.WriteAt(chunk, w.offset); err != nil {
+	if w.memory != nil {
+		copy(w.memory[w.offset:], chunk)
+	} else if _, err := w.file.WriteAt(chunk, w.offset); err != nil {
 		return fmt.Errorf("write update to spool: %w", err)
 	}
 	w.offset += int64(len(chunk))
@@ -346,7 +365,9 @@ func (w *spoolWriter) write(chunk []byte) error {
 func (w *spoolWriter) end(keep bool) {
 	// The error from Close is ignored. Uploads need not be durable, because nodes resend
 	// uncommitted updates.
-	_ = w.file.Close()
+	if w.file != nil {
+		_ = w.file.Close()
+	}
 	s, p := w.spool, w.part
 	s.mu.Lock()
 	defer s.mu.Unlock()

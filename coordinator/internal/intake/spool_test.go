@@ -33,7 +33,7 @@ func withSpool(t *testing.T, test func(*testing.T, testSpool)) {
 
 func (s testSpool) try(node, envelope string) (*spoolWriter, error) {
 	return s.begin(sender{node: node},
-		&choirv1.UploadHeader{Size: 10, Envelope: []byte(envelope), Resume: true},
+		&choirv1.UploadHeader{Size: 10, Envelope: []byte(envelope), Resume: true}, 20,
 		func(why error) { s.stopped[node] = why })
 }
 
@@ -100,7 +100,7 @@ func TestHeldEnvelopeStaysAsItIs(t *testing.T) {
 		broken.end(false)
 		w.end(true)
 		anew, err := s.begin(sender{node: "a"},
-			&choirv1.UploadHeader{Size: 10, Envelope: []byte("e")}, func(error) {})
+			&choirv1.UploadHeader{Size: 10, Envelope: []byte("e")}, 20, func(error) {})
 		if err != nil || anew.write([]byte("xxxxxxxxxx")) != nil {
 			t.Fatal(err)
 		}
@@ -174,5 +174,33 @@ func TestPartialUploadsOfDevicesStayUntilTheirSpaceIsNeeded(t *testing.T) {
 		s.holds(4)
 		s.dropAttempt(attempt.ID{})
 		s.holds(0)
+	})
+}
+
+func TestOnlyTheFirstUploadsStayInMemory(t *testing.T) {
+	withSpool(t, func(t *testing.T, s testSpool) {
+		files := func(want int) {
+			t.Helper()
+			if all, _ := os.ReadDir(s.dir); len(all) != want {
+				t.Errorf("%d files, want %d", len(all), want)
+			}
+		}
+		s.memoryLimit = 30 // more than the room that try allows
+		s.send("a", "e", 0, "01234").end(true)
+		b := s.send("b", "e", 0, "x")
+		files(0)
+		s.send("c", "e", 0, "x")
+		files(1)
+		b.end(false)
+		s.send("d", "e", 0, "x")
+		files(1)
+		resumed, err := s.send("a", "e", 5, "56789").hold()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got strings.Builder
+		if err := resumed.copyTo(&got); err != nil || got.String() != "0123456789" {
+			t.Errorf("the resumed upload is %q: %v", got.String(), err)
+		}
 	})
 }

@@ -29,6 +29,7 @@ type upload struct {
 	stream choirv1.Nodes_UploadServer
 	header *choirv1.UploadHeader
 	node   string
+	room   int64 // see spool.begin
 }
 
 // take receives a node's encrypted update (its envelope) and writes it to temporary storage. It
@@ -39,7 +40,8 @@ func (u *upload) take(
 ) (*Update, error) {
 	ctx, stop := context.WithCancelCause(u.stream.Context())
 	defer stop(nil)
-	w, err := u.intake.spool.begin(sender{attempt.Of(u.header.Key), u.node}, u.header, stop)
+	from := sender{attempt.Of(u.header.Key), u.node}
+	w, err := u.intake.spool.begin(from, u.header, u.room, stop)
 	if errors.Is(err, errQuotaFull) {
 		u.intake.cfg.Progress.NoteWait(u.node, u.progress(0))
 	}

@@ -33,6 +33,9 @@ func (rs *Rounds) Ingest(
 	k.BeginUpload()
 	defer k.EndUpload()
 	round := intake.Round{State: s, Job: j.Name, Round: r, Adder: adder}
+	if p.Query == nil {
+		round.ModelBytes = 4 * int64(p.Network.Size())
+	}
 	u, err := rs.intake.Receive(stream, h, node, round, k.queue)
 	if err != nil {
 		return nil, err
