@@ -305,7 +305,7 @@ func describeBlob(s *state.State, id state.Digest) string {
 		switch {
 		case j.Model == id, j.Best.Model == id:
 			return fmt.Sprintf("a model of job %s (blob %s)", name, short)
-		case j.Statistics == id, j.Strategy == id, j.Shadow.Blob == id:
+		case j.Statistics == id, j.Strategy == id, slices.Contains(j.Shadow.Blobs(), id):
 			return fmt.Sprintf("the training state of job %s (blob %s)", name, short)
 		}
 	}

@@ -250,7 +250,7 @@ func (c *Coordinator) openDir() (err error) {
 		Damaged: func(id [32]byte) {
 			c.blobDamage.add(describeBlob(c.replica.State(), id), c.deps.Now())
 		},
-		Peers: c.blobPeers, Spawn: c.tasks.Spawn,
+		Peers: c.blobPeers, Spawn: c.tasks.Spawn, Recipe: c.shadowRecipe,
 	}
 	c.blobKeeper = &blobKeeper{
 		log: c.deps.Log, now: c.deps.Now, replica: c.replica, blobs: c.blobs, freshness: c.freshness,

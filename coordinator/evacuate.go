@@ -146,7 +146,8 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 		}
 	}
 	for _, j := range s.Jobs {
-		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob, j.Subtotal.Sum)
+		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Subtotal.Sum)
+		add(j.Shadow.Required()...)
 		add(j.Subtotal.Candidates...)
 		for _, spec := range j.Specs() {
 			// Keep the schema even after the job has ended, because an operator may continue the
@@ -161,7 +162,8 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 		}
 		if r := j.Active(); r != nil {
 			add(r.Model)
-			add(rounds.Blobs(r)...)
+			add(slices.DeleteFunc(rounds.Blobs(r),
+				func(id state.Digest) bool { return id == j.Shadow.Blob })...)
 		}
 	}
 	add(s.OrderSecrets()...)

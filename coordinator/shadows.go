@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/canary"
+	"choir.example/internal/job/shadow"
 	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -68,6 +69,44 @@ func chainBetween(s *state.State, from, to state.Digest) (chain []state.Differen
 		bytes += d.Bytes
 	}
 	return chain, bytes
+}
+
+// shadowRecipe returns a function that rebuilds a shadow model whose file was not stored, or nil if
+// the blob is no such model.
+func (c *Coordinator) shadowRecipe(id [32]byte) func(context.Context) ([]byte, error) {
+	for _, j := range c.replica.State().Jobs {
+		s := j.Shadow
+		if s.Checkpoint.IsZero() || s.Checkpoint == id {
+			continue
+		}
+		if chain := s.Between(s.Checkpoint, id); chain != nil {
+			return func(ctx context.Context) ([]byte, error) { return c.applyChain(ctx, chain) }
+		}
+	}
+	return nil
+}
+
+// applyChain returns the result of a chain of differences that starts at a stored model.
+func (c *Coordinator) applyChain(ctx context.Context, chain []state.Difference) ([]byte, error) {
+	// If nodes often join, a later model than the checkpoint has already been rebuilt.
+	start := len(chain) - 1
+	for start > 0 && !c.blobs.Has(chain[start].From) {
+		start--
+	}
+	file, err := c.blobs.ReadOnce(ctx, chain[start].From)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range chain[start:] {
+		difference, err := c.blobs.Get(ctx, d.Blob)
+		if err != nil {
+			return nil, err
+		}
+		if file, err = shadow.Apply(file, difference); err != nil {
+			return nil, err
+		}
+	}
+	return file, nil
 }
 
 // droppedShadows compares a job's old state (was) with its new state (now), and returns the blobs

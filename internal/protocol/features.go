@@ -285,4 +285,6 @@ const (
 	// Tiles rounds, masks and sums updates tile by tile; see package tiles. All of a round's nodes
 	// must support it.
 	Tiles Feature = V8
+	// DerivedShadows lets the leader store only the difference to a shadow model, and not its file.
+	DerivedShadows Feature = V8
 )

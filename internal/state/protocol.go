@@ -142,6 +142,7 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.CloseRound.shadow":       protocol.DeltaDownloads,
 	"choir.v1.Shadow.blob":             protocol.DeltaDownloads,
 	"choir.v1.Shadow.bytes":            protocol.DeltaDownloads,
+	"choir.v1.Shadow.derived":          protocol.DerivedShadows,
 	"choir.v1.Shadow.difference":       protocol.DeltaDownloads,
 	"choir.v1.Shadow.difference_bytes": protocol.DeltaDownloads,
 

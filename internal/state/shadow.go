@@ -19,6 +19,9 @@ type Shadow struct {
 	// first. Older patches are dropped once downloading them would be no cheaper than downloading
 	// the whole model.
 	Chain []Difference `json:",omitempty"`
+	// Checkpoint is zero if Blob is stored. Otherwise it is the last version that was stored, from
+	// which the patches in Chain rebuild Blob.
+	Checkpoint Digest `json:",omitzero"`
 }
 
 // Difference is a patch that turns the rounded copy of a model (see [Shadow]) into its next
@@ -62,7 +65,34 @@ func (s Shadow) Blobs() (ids []Digest) {
 	if !s.Blob.IsZero() {
 		ids = append(ids, s.Blob)
 	}
+	if !s.Checkpoint.IsZero() {
+		ids = append(ids, s.Checkpoint)
+	}
 	return ids
+}
+
+// SinceCheckpoint returns the patches that rebuild Blob, or nil if Blob is stored.
+func (s Shadow) SinceCheckpoint() []Difference {
+	if s.Checkpoint.IsZero() {
+		return nil
+	}
+	return s.Between(s.Checkpoint, s.Blob)
+}
+
+// Required returns the blobs without which the rounded model is lost.
+func (s Shadow) Required() []Digest {
+	ids := []Digest{cmp.Or(s.Checkpoint, s.Blob)}
+	for _, d := range s.SinceCheckpoint() {
+		ids = append(ids, d.Blob)
+	}
+	return ids
+}
+
+// CanDerive reports whether the next version need not be stored. That requires it to follow from
+// this version, and Chain to keep all patches since the checkpoint.
+func (s Shadow) CanDerive(from Digest, next *choirv1.Shadow) bool {
+	chain := append(slices.Clone(s.SinceCheckpoint()), Difference{Bytes: next.DifferenceBytes})
+	return !s.Blob.IsZero() && s.Blob == from && len(smallerThanFile(chain, next.Bytes)) == len(chain)
 }
 
 // advanceShadow replaces the job's rounded model (see [Shadow]) with the one that a closing round
@@ -86,9 +116,16 @@ func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 			"only a training round may have them, and they must not be empty or exceed 1 TiB",
 			ErrFormat, c.Bytes, c.DifferenceBytes, r.Kind)
 	}
+	var checkpoint Digest
+	if c.Derived {
+		if !j.Shadow.CanDerive(r.Start(), c) {
+			return fmt.Errorf("%w: the rounded model was not stored, and cannot be rebuilt", ErrFormat)
+		}
+		checkpoint = cmp.Or(j.Shadow.Checkpoint, j.Shadow.Blob)
+	}
 	r.DifferenceBytes = c.DifferenceBytes
 	chain := append(slices.Clone(j.Shadow.Chain), Difference{r.Start(), difference, c.DifferenceBytes})
-	j.Shadow = Shadow{file, smallerThanFile(chain, c.Bytes)}
+	j.Shadow = Shadow{Blob: file, Chain: smallerThanFile(chain, c.Bytes), Checkpoint: checkpoint}
 	return nil
 }
 

@@ -1,9 +1,11 @@
 package state
 
 import (
+	"slices"
 	"testing"
 
 	"choir.example/internal/job/shadow"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // The shadows are 1, 2, 1 again, 3 and 4. A coordinator may be ahead of the node's task.
@@ -34,5 +36,33 @@ func TestChainOfTinyDifferencesIsBounded(t *testing.T) {
 	}
 	if len(chain) != shadow.MaxChain || chain[len(chain)-1].From != (Digest{127}) {
 		t.Errorf("%d differences", len(chain))
+	}
+}
+
+func TestDerivedShadowKeepsWhatRebuildsIt(t *testing.T) {
+	j := &Job{}
+	advance := func(version byte, derived bool) error {
+		r := &Round{Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Model: Digest{99}, Shadow: j.Shadow.Blob}
+		file := Digest{version}
+		patch := Digest{'a' + version}
+		return j.advanceShadow(r, &choirv1.Shadow{Blob: file[:], Bytes: 100, Difference: patch[:],
+			DifferenceBytes: 40, Derived: derived})
+	}
+	for i, step := range []struct {
+		derived  bool
+		required []Digest // nil if the step is refused
+	}{
+		{true, nil}, // the round's exact model is not kept
+		{false, []Digest{{2}}},
+		{true, []Digest{{2}, {'d'}}},
+		{true, []Digest{{2}, {'d'}, {'e'}}},
+		{true, nil}, // Chain holds only two patches
+		{false, []Digest{{6}}},
+	} {
+		err := advance(byte(i+1), step.derived)
+		if (err != nil) != (step.required == nil) ||
+			err == nil && !slices.Equal(j.Shadow.Required(), step.required) {
+			t.Errorf("step %d requires %v: %v", i, j.Shadow.Required(), err)
+		}
 	}
 }

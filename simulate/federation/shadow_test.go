@@ -134,6 +134,7 @@ func TestNodesGetDifferences(t *testing.T) {
 		for _, name := range s.files(far + "/kept/*/*/????????*") {
 			s.must(os.Truncate(name, modelBytes/2))
 		}
+		s.restart(far, true, 5*time.Second) // the node has the model in memory
 		j.wantDown("with a damaged file", modelBytes, modelBytes+fifteenth)
 		j.wantDown("the round after", 1, fifteenth)
 		kept := s.files(far + "/kept/*/*/????????*")
@@ -151,10 +152,52 @@ func TestNodesGetDifferences(t *testing.T) {
 			closed.Shadow == [32]byte{} || closed.Shadow == closed.Model {
 			t.Errorf("the log has shadow %x of model %x", closed.Shadow, closed.Model)
 		}
+		s.restart(far, true, 5*time.Second) // the first round after a restart writes its model
 		j.round(3)
 		if len(s.files(fmt.Sprintf("%s/kept/*/*/%x", far, closed.Shadow))) != 1 {
 			t.Error("the node did not train from the shadow in the log")
 		}
+	})
+}
+
+// Coordinators store only the differences of a large shadow, and rebuild it whenever it is needed.
+func TestUnstoredShadowIsRebuilt(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 3, 3, func(s *shops) {
+		const width = 520
+		const size = 4 * width * (width + 5)
+		j := s.adaptive(width, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
+		unstored := func() {
+			s.t.Helper()
+			id := last[*audit.RoundClosed](s.records()).Shadow
+			if files := s.files(fmt.Sprintf("c?/blobs/%x/%x", id[:1], id[1:])); len(files) > 0 {
+				s.t.Fatalf("the shadow is stored in %v", files)
+			}
+		}
+		loseModel := func() {
+			s.StopNode(far)
+			s.must(os.RemoveAll(filepath.Join(s.cfg.Dir, far, "kept")))
+			s.restart(far, false, 0)
+			time.Sleep(5 * time.Second)
+		}
+		j.round(3)
+		j.round(3)
+		unstored()
+		leader := s.Leader(s.t.Context())
+		s.Kill(leader)
+		time.Sleep(time.Minute)
+		s.must(s.Restart(leader))
+		j.wantDown("under another leader", 1, size/10)
+		unstored()
+		loseModel()
+		j.wantDown("a node without the model", size, size*11/10)
+		unstored()
+		backup := s.backup(s.t)
+		s.Kill("c2")
+		s.Kill("c3")
+		s.restore(backup)
+		time.Sleep(2 * time.Minute)
+		j.wantDown("after a restore", 1, size/10)
 	})
 }
 

@@ -21,8 +21,7 @@ var errDigestMismatch = errors.New("the received data does not match the blob's 
 // A blobStream is a function that returns the next chunk of a blob each time it is called.
 type blobStream = func() (*choirv1.BlobChunk, error)
 
-// fetchAny downloads a blob from any peer into memory, and also stores it on disk if there is
-// space.
+// fetchAny downloads a blob from any peer into memory.
 func (s *Store) fetchAny(ctx context.Context, id [32]byte) (body []byte, err error) {
 	err = s.tryPeers(ctx, id, func(recv blobStream) (err error) {
 		if body, _, err = Receive(recv); err == nil && blob.ID(body) != id {
@@ -32,9 +31,6 @@ func (s *Store) fetchAny(ctx context.Context, id [32]byte) (body []byte, err err
 	})
 	if err != nil {
 		return nil, err
-	}
-	if err := s.PutWithID(id, body); err != nil {
-		s.putFailed(err)
 	}
 	return body, nil
 }
@@ -121,7 +117,7 @@ func (s *Store) PutQuorum(
 	id := blob.ID(body)
 	// Write a large blob to disk first and send it from there. Otherwise body would stay in memory
 	// until the slowest peer has received it.
-	if len(body) > cacheBytes {
+	if !SendsFromMemory(len(body)) {
 		if err := s.PutWithID(id, body); err != nil {
 			return id, nil, &LocalDiskError{err}
 		}
@@ -133,6 +129,9 @@ func (s *Store) PutQuorum(
 				func(send func(*choirv1.BlobChunk) error) error { return Send(id[:], body, send) })
 		})
 }
+
+// SendsFromMemory reports whether PutQuorum may still read a body of this size after it returns.
+func SendsFromMemory(size int) bool { return size <= cacheBytes }
 
 // replicate is like PutQuorum for a blob that is already on the local disk.
 func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string, error) {

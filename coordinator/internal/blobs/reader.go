@@ -68,7 +68,7 @@ func (s *Store) openOrFetch(ctx context.Context, id [32]byte) (leafFile, error) 
 	if f, err := s.openVerified(id); err == nil {
 		return f, nil
 	}
-	if err := s.copyAny(ctx, id); err != nil {
+	if err := s.obtainFile(ctx, id); err != nil {
 		return leafFile{}, err
 	}
 	return s.openVerified(id)

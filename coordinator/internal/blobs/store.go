@@ -52,7 +52,10 @@ type Store struct {
 	// Spawn runs a function in the background. It is used for sends to slow peers, which continue
 	// after PutQuorum has returned.
 	Spawn func(func(ctx context.Context))
-	swept sync.Once
+	// Recipe returns a function that computes a blob from other blobs, or nil if there is none. Such
+	// a blob is stored only when it is first read. Recipe may be nil.
+	Recipe func(id [32]byte) func(context.Context) ([]byte, error)
+	swept  sync.Once
 
 	PutFailed func(error)       // called when storing a peer's blob fails; may be nil
 	Damaged   func(id [32]byte) // called for each damaged blob; may be nil
@@ -180,7 +183,7 @@ func (s *Store) Get(ctx context.Context, id [32]byte) ([]byte, error) {
 	}
 	body, err := s.ReadLocal(id)
 	if err != nil {
-		body, err = s.fetchAny(ctx, id)
+		body, err = s.obtain(ctx, id)
 	}
 	if err != nil {
 		return nil, err
@@ -204,7 +207,7 @@ func (s *Store) Repair(ctx context.Context, id [32]byte) error {
 	}
 	body, ok := s.cached(id)
 	if !ok {
-		return s.copyAny(ctx, id)
+		return s.obtainFile(ctx, id)
 	}
 	if err := s.PutWithID(id, body); err != nil {
 		return &LocalDiskError{err}

@@ -23,7 +23,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	log, lastLogged := rs.Config.Log.With("job", job), ""
 	defer func() { rs.vectors.prune(rs.Replica.State()) }()
 	defer rs.preparations.forget(job)
-	defer rs.lastModels.Delete(job)
+	defer rs.dropKept(job)
 	for ctx.Err() == nil {
 		j := rs.Replica.State().Jobs[job]
 		if !HasWork(j) {
@@ -41,7 +41,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			// The job is waiting for its next run. A change to its settings may have replaced a
 			// public dataset, so free the cached text embeddings that are no longer needed.
 			rs.vectors.prune(rs.Replica.State())
-			rs.lastModels.Delete(job)
+			rs.dropKept(job)
 			err = rs.awaitNextRun(ctx, term, j)
 		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
 			// The job does not fit in this coordinator's memory, so it fails. An operator can

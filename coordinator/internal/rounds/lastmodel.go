@@ -15,18 +15,27 @@ type storedModel struct {
 	model *model.Model
 }
 
-// storeAndKeep is like storeModel, but takes ownership of m, so that the next round need not decode
-// it. It keeps only small models that grow, whose decoding costs more than the rest of the step.
+// storeAndKeep is like storeModel, but takes ownership of m, and keeps its file for the next round
+// if memory allows. It keeps m itself only if it is a small model that grows, whose decoding costs
+// more than the rest of the step.
 func (rs *Rounds) storeAndKeep(
 	ctx context.Context, p *ParsedJob, m *model.Model,
 ) (state.Digest, error) {
-	if !shadow.IsAppendOnly(p.Algorithm) || 4*len(m.Params) >= memory.LargeBytes {
-		// storeModel can free the parameters only if nothing uses them afterwards.
-		return rs.storeModel(ctx, m)
+	var decoded *model.Model // encodeModel can free the parameters only if nothing refers to them
+	if shadow.IsAppendOnly(p.Algorithm) && 4*len(m.Params) < memory.LargeBytes {
+		decoded = m
 	}
-	id, err := rs.storeModel(ctx, m)
-	if err == nil {
-		rs.lastModels.Store(p.spec.Name, storedModel{id, m})
+	file, err := encodeModel(m)
+	if err != nil {
+		return state.Digest{}, err
+	}
+	id, err := rs.storeModelFile(ctx, file)
+	switch {
+	case err != nil:
+	case decoded != nil:
+		rs.lastModels.Store(p.spec.Name, storedModel{id, decoded})
+	case rs.Memory.canKeep(len(file)):
+		rs.modelFiles.keep(p.spec.Name, id, file)
 	}
 	return id, err
 }
@@ -39,6 +48,9 @@ func (rs *Rounds) takeModel(
 	kept, _ := rs.lastModels.LoadAndDelete(p.spec.Name)
 	if last, ok := kept.(storedModel); ok && last.id == id {
 		return last.model, nil
+	}
+	if file := rs.modelFiles.take(p.spec.Name, id); file != nil {
+		return decodeModel(id, file)
 	}
 	return rs.LoadModel(ctx, id)
 }

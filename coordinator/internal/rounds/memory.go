@@ -111,6 +111,22 @@ func (m *Memory) jobNeed(j *state.Job) memoryNeed {
 	return m.needOf(p, m.jobs.blobs.Size(j.Model))
 }
 
+// canKeep reports whether each running job may keep its model and its shadow in memory between
+// rounds. `file` is the size of the model that is to be kept.
+func (m *Memory) canKeep(file int) bool {
+	if file < minDerivedBytes {
+		return true
+	}
+	// A job needs at least four copies of its model, so twice that includes the two kept ones.
+	total := int64(baseMemory)
+	for _, j := range m.jobs.state().Jobs {
+		if HasWork(j) && j.Wakes == 0 {
+			total += 2 * m.jobNeed(j).bytes
+		}
+	}
+	return total <= m.limit
+}
+
 // isLarge reports whether a job needs so much memory that the coordinator should limit how many
 // copies of its model exist at once.
 func (m *Memory) isLarge(job string) bool {

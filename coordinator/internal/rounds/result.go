@@ -56,7 +56,7 @@ func (rs *Rounds) storeResult(
 			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
 		}
 	default:
-		rs.lastModels.Delete(job)
+		rs.dropKept(job)
 	}
 	return m, err
 }

@@ -109,6 +109,8 @@ type Rounds struct {
 	lastStored atomic.Pointer[knownWeights]
 	// lastModels maps the names of running jobs to a storedModel; see storeAndKeep.
 	lastModels sync.Map
+	// modelFiles and shadowFiles hold the files that each job's last training round produced.
+	modelFiles, shadowFiles keptFiles
 	// refusedValues maps a job to the reason why proposed values were not added before its last run.
 	refusedValues sync.Map
 	// progressed maps a device job to the time of its last progress, if that was after `started`.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
@@ -28,8 +27,8 @@ func (rs *Rounds) storeShadow(
 	if !shadow.HasDiff(p.Algorithm, r.Number) {
 		return nil, nil
 	}
-	defer memory.Release(4 * p.Network.Size())
-	file, err := rs.mutableBlob(ctx, r.Start())
+	memory.Release(4 * p.Network.Size()) // the new model's parameters are no longer needed
+	file, err := rs.takeShadow(ctx, p.spec.Name, r)
 	// The previous approximate (shadow) model could not be loaded, so no difference can be
 	// computed. The round still succeeds. Nodes download the exact model, and later differences are
 	// relative to it.
@@ -38,7 +37,7 @@ func (rs *Rounds) storeShadow(
 			"job", p.spec.Name, "error", err)
 		return nil, ctx.Err()
 	}
-	exact, err := rs.blobs.Get(ctx, made)
+	exact, err := rs.modelFile(ctx, p.spec.Name, made)
 	if err != nil {
 		return nil, fmt.Errorf("model %v: %w", made, err)
 	}
@@ -46,15 +45,7 @@ func (rs *Rounds) storeShadow(
 	if !ok {
 		return nil, nil
 	}
-	// Do not cache the whole shadow model in memory, because most nodes download only the
-	// difference.
-	id, err := rs.storeUncached(ctx, file)
-	if err != nil {
-		return nil, err
-	}
-	link, err := rs.StoreBlob(ctx, difference)
-	return &choirv1.Shadow{Blob: id[:], Bytes: uint64(len(file)),
-		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
+	return rs.saveShadow(ctx, p.spec.Name, r, file, difference)
 }
 
 // storeEdits stores the exact difference between a round's starting model and its new model. `made`
@@ -75,13 +66,4 @@ func (rs *Rounds) storeEdits(
 	link, err := rs.StoreBlob(ctx, difference)
 	return &choirv1.Shadow{Blob: made[:], Bytes: uint64(len(to)),
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
-}
-
-// mutableBlob returns a copy of a blob that the caller may modify.
-func (rs *Rounds) mutableBlob(ctx context.Context, id state.Digest) ([]byte, error) {
-	if body, err := rs.blobs.ReadLocal(id); err == nil {
-		return body, nil
-	}
-	body, err := rs.blobs.Get(ctx, id)
-	return slices.Clone(body), err
 }

@@ -42,26 +42,38 @@ func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Dige
 
 // storeModel encodes a model and stores it on a majority of the coordinators.
 func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
+	file, err := encodeModel(m)
+	if err != nil {
+		return state.Digest{}, err
+	}
+	defer memory.Release(len(file))
+	return rs.storeModelFile(ctx, file)
+}
+
+// storeModelFile stores an encoded model, and starts to compute the digest of its weights. The
+// round needs that digest only when it closes, so the hashing overlaps with the remaining steps.
+func (rs *Rounds) storeModelFile(ctx context.Context, file []byte) (state.Digest, error) {
+	last := &knownWeights{digest: sync.OnceValues(func() (state.Digest, error) {
+		return weightsDigest(bytes.NewReader(file), int64(len(file)))
+	})}
+	rs.tasks.Spawn(func(context.Context) { _, _ = last.digest() })
+	id, err := rs.StoreBlob(ctx, file)
+	if err == nil {
+		last.blob = id
+		rs.lastStored.Store(last)
+	}
+	return id, err
+}
+
+func encodeModel(m *model.Model) ([]byte, error) {
 	// Computing the model left large unused buffers. Return that memory to the operating system
 	// before encoding the model.
 	memory.Release(4 * len(m.Params))
-	defer memory.Release(4 * len(m.Params))
-	body, err := encode(m)
+	file, err := encode(m)
 	if err != nil {
-		return state.Digest{}, abandon(err)
+		return nil, abandon(err)
 	}
-	var last knownWeights
-	var unread error
-	var background sync.WaitGroup
-	background.Go(func() {
-		last.weights, unread = weightsDigest(bytes.NewReader(body), int64(len(body)))
-	})
-	last.blob, err = rs.StoreBlob(ctx, body)
-	background.Wait()
-	if err == nil && unread == nil {
-		rs.lastStored.Store(&last)
-	}
-	return last.blob, err
+	return file, nil
 }
 
 // encode is equivalent to m.Encode but is faster for a large external model.
@@ -87,6 +99,10 @@ func (rs *Rounds) LoadModel(ctx context.Context, id state.Digest) (*model.Model,
 	if err != nil {
 		return nil, abandonf("cannot load model %v: %v", id, err)
 	}
+	return decodeModel(id, body)
+}
+
+func decodeModel(id state.Digest, body []byte) (*model.Model, error) {
 	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	if err != nil {

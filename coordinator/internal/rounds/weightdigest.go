@@ -42,11 +42,14 @@ func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights
 }
 
 // knownWeights caches the weights digest of a model file, computed while the file was in memory.
-type knownWeights struct{ blob, weights state.Digest }
+type knownWeights struct {
+	blob   state.Digest
+	digest func() (state.Digest, error) // waits for the result
+}
 
 func (rs *Rounds) storedWeights(ctx context.Context, id state.Digest) (state.Digest, error) {
 	if last := rs.lastStored.Load(); last != nil && last.blob == id {
-		return last.weights, nil
+		return last.digest()
 	}
 	file, err := rs.blobs.Open(ctx, id)
 	if err != nil {

@@ -48,7 +48,7 @@ func TestANodeMakesTheFirstModelItself(t *testing.T) {
 		if _, err := f.fetchCached(t.Context(), task, task.Model, s.job); err != nil {
 			t.Fatal(err)
 		}
-		if base, _ := f.Cache.base("job"); [32]byte(base) != id {
+		if [32]byte(f.Cache.base("job").id) != id {
 			t.Error("differences cannot follow the model")
 		}
 		first.Params[0]++ // as if computed by a coordinator of another version

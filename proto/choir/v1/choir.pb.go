@@ -16953,8 +16953,10 @@ type Shadow struct {
 	Bytes           uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`          // size of that file
 	Difference      []byte                 `protobuf:"bytes,3,opt,name=difference,proto3" json:"difference,omitempty"` // blob id of the difference from the model that the round started from
 	DifferenceBytes uint64                 `protobuf:"varint,4,opt,name=difference_bytes,json=differenceBytes,proto3" json:"difference_bytes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// True if the file was not stored, because it can be rebuilt from an earlier one and differences.
+	Derived       bool `protobuf:"varint,5,opt,name=derived,proto3" json:"derived,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Shadow) Reset() {
@@ -17013,6 +17015,13 @@ func (x *Shadow) GetDifferenceBytes() uint64 {
 		return x.DifferenceBytes
 	}
 	return 0
+}
+
+func (x *Shadow) GetDerived() bool {
+	if x != nil {
+		return x.Derived
+	}
+	return false
 }
 
 type AbandonRound struct {
@@ -23700,14 +23709,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bbaseline\x18\b \x01(\v2\x19.choir.v1.BaselineMetricsR\bbaseline\x125\n" +
 	"\n" +
 	"comparison\x18\t \x01(\v2\x15.choir.v1.ModelReviewR\n" +
-	"comparison\"}\n" +
+	"comparison\"\x97\x01\n" +
 	"\x06Shadow\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +
 	"\n" +
 	"difference\x18\x03 \x01(\fR\n" +
 	"difference\x12)\n" +
-	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xfc\x01\n" +
+	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\x12\x18\n" +
+	"\aderived\x18\x05 \x01(\bR\aderived\"\xfc\x01\n" +
 	"\fAbandonRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
