@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/platform/memfile"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 )
@@ -38,7 +39,7 @@ func (p *Program) share(parts [][]byte) (*modelFile, error) {
 	size := sizeOf(parts)
 	f := p.spare.take(size)
 	if f == nil && !p.OnDisk && !p.needsPaths.Load() && size <= p.available()/memoryShare {
-		if file, err := newMemoryFile(); err == nil {
+		if file, err := memfile.New(); err == nil {
 			f = &modelFile{File: file, size: size, inMemory: true}
 		}
 	}

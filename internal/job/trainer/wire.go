@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/generation"
+	"choir.example/internal/platform/memfile"
 )
 
 const (
@@ -167,7 +168,7 @@ func (c *process) exchange(q *request, rows *stream) (*reply, error) {
 	}
 	line = append(line, '\n')
 	if q.descriptor != nil {
-		sent, err := sendDescriptor(c.conn, line, q.descriptor)
+		sent, err := memfile.Send(c.conn, line, q.descriptor)
 		if err != nil {
 			return nil, errExited
 		}

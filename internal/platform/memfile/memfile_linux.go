@@ -1,4 +1,4 @@
-package trainer
+package memfile
 
 import (
 	"net"
@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newMemoryFile returns an empty file without a path. It disappears with its last user, even if
+// New returns an empty file without a path. It disappears with its last user, even if
 // that is killed.
-func newMemoryFile() (*os.File, error) {
+func New() (*os.File, error) {
 	fd, err := unix.MemfdCreate("choir-model", unix.MFD_CLOEXEC)
 	if err != nil {
 		return nil, err
@@ -17,9 +17,9 @@ func newMemoryFile() (*os.File, error) {
 	return os.NewFile(uintptr(fd), "the model file"), nil
 }
 
-// sendDescriptor sends the start of a message together with a file's descriptor. It returns the
+// Send sends the start of a message together with a file's descriptor. It returns the
 // number of bytes sent.
-func sendDescriptor(conn net.Conn, message []byte, f *os.File) (int, error) {
+func Send(conn net.Conn, message []byte, f *os.File) (int, error) {
 	n, _, err := conn.(*net.UnixConn).WriteMsgUnix(message, unix.UnixRights(int(f.Fd())), nil)
 	return n, err
 }
