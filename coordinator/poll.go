@@ -297,6 +297,10 @@ func (c nodesService) task(
 			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}
+		var err error
+		if t.Tiles, err = c.rounds.EncodedTiles(j, r); err != nil {
+			continue // the leader starts another attempt if no coordinator can load the tiles
+		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key)
 		t.Protocol, t.Grouped = min(speaks, r.Protocol), rounds.IsGrouped(r)
 		if r.Masks != nil && !device.IsName(node) {

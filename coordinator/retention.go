@@ -212,14 +212,15 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string
 }
 
 // idleBlobs returns the blobs of a job that should be kept but are allowed to be missing, unlike
-// those in liveBlobs. There are two kinds:
+// those in liveBlobs. There are three kinds:
 //
 //   - The job's public datasets and evaluated variants. The job needs them if it is resumed,
 //     approved or continued, but older versions of choir may already have deleted them.
 //   - Patches that update the nodes' approximate copy of the model (the shadow model). If a patch
 //     is missing, a node downloads the whole shadow model instead.
+//   - The next round's tile plan. If it is missing, that round is not compressed.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
-	ids = j.Shadow.Blobs()
+	ids = append(j.Shadow.Blobs(), j.Tiles)
 	for _, spec := range j.Specs() {
 		ids = append(ids, publicSets(spec)...)
 	}

@@ -32,7 +32,7 @@ func (a *Algorithm) At(steps []int32) *Algorithm {
 // in each round. It returns false if the job uses secure aggregation. In such a job, updates are
 // first quantised on a fixed, fine grid, and are rounded again when they are masked.
 func (a *Algorithm) usesAdaptiveSteps() bool {
-	return a.Adaptive && !mechanism.MasksOf(a.Privacy).On
+	return a.Adaptive && a.plan == nil && !mechanism.MasksOf(a.Privacy).On
 }
 
 // CheckSteps returns an error if the adaptive codec's step sizes are invalid for this algorithm.

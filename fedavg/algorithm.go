@@ -8,7 +8,10 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/codec"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 )
 
@@ -25,6 +28,8 @@ type Algorithm struct {
 	// grid instead.
 	Grid     codec.Grid
 	Adaptive bool // true if the quantisation grids change in each round; see Algorithm.At
+	// OneGrid puts every update on Grid, even if it could use tiles; see Algorithm.Tiles.
+	OneGrid bool
 	// Coarse is true if nodes send smaller, less detailed histograms to train a tree model.
 	Coarse bool
 	// Stochastic selects stochastic rounding, seeded by the node and the round, instead of rounding
@@ -57,6 +62,8 @@ type Algorithm struct {
 	// steps holds the quantisation step sizes of the current round if the adaptive codec is used.
 	// The At method sets it.
 	steps    []int32
+	plan     *tiles.Plan // the tiles of the current round; set by InTiles
+	ownModel bool        // whether the model is a trainer's, or an imported network
 	head     model.Head
 	explicit explicitSettings
 	devices  bool // whether the nodes are devices; see Settings.Population
@@ -142,6 +149,9 @@ func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Eac
 // The result does not cover the evaluation results that an update may also contain.
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
+	if a.plan != nil {
+		return Shape{Tiles: a.plan, Scalars: a.scalarsLen(), WeightCap: a.maxWeight(), Coded: true}
+	}
 	s := Shape{Scalars: a.scalarsLen(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
 		Summed: mechanism.SharesNoise(a.Privacy), Coded: a.Adaptive, Ballots: a.ballots()}
 	if a.Grid.Bits <= maxBits {
@@ -232,3 +242,6 @@ func (a *Algorithm) trainedNetwork() *model.Network {
 // element for each parameter that is trained by gradient descent. They exclude frozen layers, and
 // parameters that are obtained by counting, such as a recommender's counts of item pairs.
 func (a *Algorithm) Size() int { return a.trainedNetwork().Size() - a.trainedNetwork().Frozen() }
+
+// IsExternal reports whether a trainer trains the model.
+func (a *Algorithm) IsExternal() bool { return family.Part(a.Network.Family()).Has(capability.Trainer) }

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/kernel"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 )
 
@@ -73,12 +74,13 @@ type Work struct {
 	X, Y   []float32 // the node's examples
 	// Source, if not nil, replaces X and Y. It streams examples that do not fit in memory.
 	Source model.Source
-	Seed   uint64  // random seed for this node and round
-	Round  uint64  // training round number, starting at 1
-	Steps  []int32 // the adaptive codec's step sizes for this round; see Algorithm.At
-	Epochs int     // if not 0, overrides the algorithm's number of epochs, but not local.steps
-	Pause  func()  // called before each training step
-	Cache  *Cache  // optional cache for X and Y; the client modifies it
+	Seed   uint64      // random seed for this node and round
+	Round  uint64      // training round number, starting at 1
+	Steps  []int32     // the adaptive codec's step sizes for this round; see Algorithm.At
+	Tiles  *tiles.Plan // the round's tiles, or nil; see Algorithm.InTiles
+	Epochs int         // if not 0, overrides the algorithm's number of epochs, but not local.steps
+	Pause  func()      // called before each training step
+	Cache  *Cache      // optional cache for X and Y; the client modifies it
 
 	Private  *model.Private // DP-SGD settings; nil for non-private training
 	Examples int            // for DP-SGD, a noisy example count that replaces the exact count
@@ -108,12 +110,13 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	if err := c.a.CheckSteps(w.Steps); err != nil {
 		return nil, err
 	}
-	c.round, c.learner = c.a.At(w.Steps), c.a.learner(w.Round)
+	c.round = c.a.InTiles(w.Tiles).At(w.Steps)
+	c.learner = c.a.learner(w.Round)
 	u, err := c.learner.clientUpdate(c, &w)
 	if err != nil {
 		return nil, err
 	}
-	shape := c.a.ShapeIn(w.Round)
+	shape := c.a.InTiles(w.Tiles).ShapeIn(w.Round)
 	u.Sparse, u.Coded, u.Bits = shape.Sparse, shape.Coded, shape.Bits
 	return u, nil
 }
@@ -217,7 +220,40 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 }
 
 // encode builds an update from the results that the strategy stored in c.local.
-func (c *Client) encode(seed uint64) (*Update, error) {
+func (c *Client) encode(w *Work) (_ *Update, err error) {
+	l := &c.local
+	u := &Update{Weight: min(max(l.Weight, 1), l.Cap)}
+	scalars := l.Scalars
+	c.saturated = 0
+	if w.Tiles != nil {
+		u.Scalars = make([]int64, c.round.scalarsLen())
+		if u.Tiles, err = c.encodeTiles(w); err != nil {
+			return nil, fmt.Errorf("the update: %w: %w", err, model.ErrDiverged)
+		}
+	} else {
+		u.Vectors = c.quantised
+		u.Scalars = c.scalars
+		scalars = slices.Concat(l.Scalars, c.runningStats)
+		if err := c.encodeOnGrid(w.Seed); err != nil {
+			return nil, err
+		}
+	}
+	for i, v := range l.Memory {
+		if k := firstNonFinite(v); k >= 0 {
+			return nil, fmt.Errorf("coordinate %d of vector %d of the node's strategy state is %v: %w",
+				k, i, v[k], model.ErrDiverged)
+		}
+	}
+	for i, s := range scalars {
+		if u.Scalars[2*i], u.Scalars[2*i+1], err = scalarParts(s, u.Weight); err != nil {
+			return nil, fmt.Errorf("scalar %d %w", i, err)
+		}
+	}
+	return u, nil
+}
+
+// encodeOnGrid writes the update's vectors to c.quantised.
+func (c *Client) encodeOnGrid(seed uint64) error {
 	l, a := &c.local, c.round
 	c.engine.subtract()
 	for _, r := range c.changed {
@@ -225,7 +261,6 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 			kernel.Scale(l.Params[r.From:r.To], float32(l.Scale))
 		}
 	}
-	c.saturated = 0
 	for i, q := range c.quantised {
 		v := l.Params
 		if i > 0 {
@@ -237,23 +272,10 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 			c.scaleToClip(v)
 		}
 		if err := c.quantise(v, q, seed, i); err != nil {
-			return nil, fmt.Errorf("vector %d of the update: %w", i, err)
+			return fmt.Errorf("vector %d of the update: %w", i, err)
 		}
 	}
-	for i, v := range l.Memory {
-		if k := firstNonFinite(v); k >= 0 {
-			return nil, fmt.Errorf("coordinate %d of vector %d of the node's strategy state is %v: %w",
-				k, i, v[k], model.ErrDiverged)
-		}
-	}
-	u := &Update{Vectors: c.quantised, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap)}
-	for i, s := range slices.Concat(l.Scalars, c.runningStats) {
-		var err error
-		if u.Scalars[2*i], u.Scalars[2*i+1], err = scalarParts(s, u.Weight); err != nil {
-			return nil, fmt.Errorf("scalar %d %w", i, err)
-		}
-	}
-	return u, nil
+	return nil
 }
 
 // quantise converts v, the i-th vector of the update, to integers on the quantisation grid and

@@ -17,6 +17,9 @@ func (u *Update) Bytes() int {
 	f, scalars := u.format(), canon.Writer{}
 	f.writeScalars(&scalars, u)
 	n := intLen(u.Weight) + uintLen(len(u.Vectors)) + len(scalars.Buf)
+	if f.tiled {
+		n += tilesLen(u.Tiles) - 1
+	}
 	for i, v := range u.Vectors {
 		switch {
 		case f.coded:

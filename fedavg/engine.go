@@ -52,6 +52,9 @@ func newNativeEngine(c *Client, trainer *model.Trainer) trainEngine {
 // which each node adds a share of the noise. It writes the delta during training, and so needs a
 // separate buffer.
 func (c *nativeEngine) begin(w *Work) error {
+	if w.Tiles != nil {
+		return nil
+	}
 	spent := c.inPlace
 	if c.inPlace = w.Spend && !mechanism.SharesNoise(c.a.Privacy); c.inPlace {
 		c.quantised[0] = nil

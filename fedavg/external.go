@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/kernel"
+	"choir.example/internal/platform/memory"
 	"choir.example/model"
 )
 
@@ -50,7 +51,8 @@ func (l *Local) addProximalTerm(mu float64) {
 // externalEngine is the trainEngine for external models. It delegates training to Work.Trainer.
 type externalEngine struct {
 	*Client
-	inPlace bool // whether train stores the delta directly in local.Params; see begin
+	inPlace    bool // whether train stores the delta directly in local.Params; see begin
+	overwrites bool // whether train is sure to fill local.Params before anything reads it
 	// `copied` is a reusable buffer for a copy of the values to be quantised. Without the copy,
 	// quantisation would overwrite its own input.
 	copied []float32
@@ -81,10 +83,11 @@ func (c *externalEngine) begin(w *Work) error {
 		return model.ErrExternal
 	}
 	needs := c.a.Strategy.Needs()
-	c.inPlace = w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
+	c.overwrites = w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
+	c.inPlace = c.overwrites && w.Tiles == nil
 	c.local.Params = w.Global
 	if !c.inPlace {
-		c.local.Params = make([]float32, c.a.Size())
+		c.local.Params = memory.Make[float32](c.a.Size())
 	}
 	c.quantised = [][]int32{raw.Ints(c.local.Params)}
 	for _, v := range c.local.Vectors {
@@ -127,7 +130,9 @@ func (c *externalEngine) train(
 		} else {
 			copy(part, trained)
 		}
-		c.extractRunningStats(at, trained)
+		if l.work.Tiles == nil {
+			c.extractRunningStats(at, trained)
+		}
 	})
 	l.Weight = min(int64(l.Examples), l.Cap)
 	return done, cmp.Or(err, c.checkRunningStats())

@@ -143,6 +143,16 @@ func (s *Sum) WriteTo(to io.Writer) (n int64, err error) {
 			}
 			w.Buf = w.Buf[:0]
 		}
+		if s.Tiles == nil {
+			return
+		}
+		write(w.Buf)
+		w.Buf = w.Buf[:0]
+		if err == nil {
+			var k int64
+			k, err = s.Tiles.WriteTo(to)
+			n += k
+		}
 	}))
 	return n, err
 }
@@ -159,6 +169,11 @@ func (s *Sum) MergeFrom(from io.Reader, size int64) error {
 		for i, v := range s.Vectors {
 			if err := mergeVector(v, newIntReader[int64](r), o.Weight*MaxQ); err != nil {
 				r.Fail("vector %d %v", i, err)
+			}
+		}
+		if s.Tiles != nil {
+			if err := s.Tiles.MergeFrom(r); err != nil {
+				r.Fail("%v", err)
 			}
 		}
 	})

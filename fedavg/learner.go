@@ -58,7 +58,8 @@ func (a *Algorithm) Counts(round uint64) bool { return a.tally(round) != nil }
 // ShapeIn describes the updates of a training round, without their evaluations.
 func (a *Algorithm) ShapeIn(round uint64) Shape {
 	s := a.learner(round).shape()
-	s.Sparse, s.Coded = a.Sparse, a.Adaptive
+	s.Sparse = a.Sparse
+	s.Coded = a.Adaptive || s.Tiles != nil
 	if a.SparseCounts(round) {
 		s.Sparse, s.Coded = true, false
 	}
@@ -80,11 +81,13 @@ func (g gradientLearner) shape() Shape                  { return g.Shape() }
 func (gradientLearner) changed(c *Client) []model.Range { return c.changed }
 
 func (g gradientLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
-	copy(c.local.Params, c.local.Global)
+	if e, ok := c.engine.(*externalEngine); !ok || !e.overwrites {
+		copy(c.local.Params, c.local.Global)
+	}
 	if err := g.Strategy.Local(&c.local); err != nil {
 		return nil, err
 	}
-	return c.encode(w.Seed)
+	return c.encode(w)
 }
 
 func (g gradientLearner) serverUpdate(

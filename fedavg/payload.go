@@ -41,7 +41,8 @@ const (
 	// for masked payloads.
 	versionSparse = 6
 	versionCoded  = 8
-	versionPacked = 9 // The marker for bit packing is followed by the number of bits per coordinate.
+	versionTiled  = 11 // Tiles take the place of the vectors, and the rest is as in versionCoded.
+	versionPacked = 9  // The marker for bit packing is followed by the number of bits per coordinate.
 )
 
 func versionFor(c Cut, es []model.Evaluation) uint64 {
@@ -150,6 +151,10 @@ func (s Shape) decodeLimits() decodeLimits {
 
 func decodePayload(b []byte, maxN decodeLimits, compact bool) (*Payload, error) {
 	return readPayload(canon.NewReader(b), maxN, func(r *canon.Reader, f wireFormat, p *Payload) {
+		if f.tiled {
+			p.Tiles = readTiles(r)
+			return
+		}
 		f.readVectors(r, &p.Update, maxN.coordinates, compact && device.IsName(p.Node))
 	})
 }

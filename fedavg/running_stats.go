@@ -70,6 +70,9 @@ func (a *Algorithm) checkRunningStats() error {
 // scalarCount returns the number of the strategy's scalars plus the number of running statistics.
 func (a *Algorithm) scalarCount() int {
 	n := a.Strategy.Needs().Scalars
+	if a.plan != nil {
+		return n // tiles are precise enough for the statistics
+	}
 	for _, r := range a.runningStats {
 		n += r.To - r.From
 	}

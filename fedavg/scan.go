@@ -25,7 +25,7 @@ func (s Shape) Scan(r io.Reader, size int64) (*Payload, error) {
 // first.
 func (s *Sum) AddFrom(shape Shape, r io.Reader, size int64) (*Payload, error) {
 	fits := func(v []int64, n int) bool { return len(v) == n }
-	if !slices.EqualFunc(s.Vectors, shape.Vectors, fits) {
+	if !slices.EqualFunc(s.Vectors, shape.Vectors, fits) || (s.Tiles == nil) != (shape.Tiles == nil) {
 		return nil, errors.New("add update: the update and the sum have different shapes")
 	}
 	p, err := (&payloadScanner{shape: shape, into: s}).read(r, size)
@@ -39,7 +39,12 @@ func (s *Sum) AddFrom(shape Shape, r io.Reader, size int64) (*Payload, error) {
 // withoutVectors calls f with the sum's vectors temporarily replaced by empty ones.
 func (s *Sum) withoutVectors(f func() error) error {
 	vectors := s.Vectors
-	defer func() { s.Vectors = vectors }()
+	tiled := s.Tiles
+	defer func() {
+		s.Vectors = vectors
+		s.Tiles = tiled
+	}()
+	s.Tiles = nil
 	s.Vectors = make([][]int64, len(vectors))
 	return f()
 }
@@ -80,6 +85,10 @@ func maxNonVectorBytes(scalars, evaluations int) int {
 
 // vectors reads the vectors of a payload.
 func (c *payloadScanner) vectors(r *canon.Reader, f wireFormat, p *Payload) {
+	if f.tiled {
+		c.tiles(r, p)
+		return
+	}
 	maxN := int(c.shape.coordinates())
 	if n := readParts(r); n > 0 {
 		p.Vectors = make([][]int32, n)

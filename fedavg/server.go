@@ -42,7 +42,6 @@ func (a *Algorithm) combineGradients(
 		func(x, y Named) int { return strings.Compare(x.Node, y.Node) })
 	r := &Round{
 		Network: a.trainedNetwork(), Global: global, State: state[:needs.State],
-		Next:  append(memory.Make[float32](len(global))[:0], global...),
 		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public, params: params, trainable: selected,
 	}
 	for i := range needs.Scalars {
@@ -51,10 +50,17 @@ func (a *Algorithm) combineGradients(
 	if needs.Each {
 		r.Each = toSingles(each, step(0))
 	}
-	if err := a.serverStep(r, &c, each, state[needs.State:], step); err != nil {
-		return nil, err
+	if a.plan != nil {
+		if err := a.serverStepByTile(r, s, c.Spend); err != nil {
+			return nil, err
+		}
+	} else {
+		r.Next = append(memory.Make[float32](len(global))[:0], global...)
+		if err := a.serverStep(r, &c, each, state[needs.State:], step); err != nil {
+			return nil, err
+		}
+		a.combineRunningStats(r.Next, s, each)
 	}
-	a.combineRunningStats(r.Next, s, each)
 	next := selected.merged(params, r.Next)
 	if err := a.checkStep(next, state); err != nil {
 		return nil, err
@@ -65,8 +71,11 @@ func (a *Algorithm) combineGradients(
 // checkRound returns an error if the inputs of Combine do not match this algorithm.
 func (a *Algorithm) checkRound(global []float32, state [][]float32, c *Counted) error {
 	needs, s := a.Strategy.Needs(), c.Sum
-	if len(s.Vectors) != 1+needs.Vectors || len(s.Scalars) != a.scalarsLen() ||
-		len(state) != a.stateVectors() || len(s.Vectors[0]) != len(global) {
+	fits := len(s.Vectors) == 1+needs.Vectors && len(s.Vectors[0]) == len(global)
+	if a.plan != nil {
+		fits = s.Tiles != nil && s.Tiles.Count() == a.plan.Count() && a.plan.Len() == len(global)
+	}
+	if !fits || len(s.Scalars) != a.scalarsLen() || len(state) != a.stateVectors() {
 		return fmt.Errorf("the sum does not match a model with %d parameters", len(global))
 	}
 	if s.Weight <= 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
@@ -50,6 +51,17 @@ type Settings struct {
 	// experiments set it.
 	BoundedCounts bool `json:"bounded_counts,omitempty" yaml:"-"`
 }
+
+// IsImported reports whether the settings describe a network that was imported from another
+// framework. It assumes so if the network reads raw inputs, or starts with a frozen layer that
+// scales inputs in [0, 1] to pixel values.
+func (s *Settings) IsImported() bool {
+	layers := s.Architecture.Layers
+	return len(layers) > 0 && (s.Inputs == schemas.InputsRaw || IsFrozenScale(layers[0]))
+}
+
+// IsFrozenScale reports whether a layer scales its inputs by fixed factors.
+func IsFrozenScale(l model.LayerSpec) bool { return l.Frozen && l.Kind == "scale" }
 
 // LocalSettings configures local training on a node.
 type LocalSettings struct {
@@ -155,6 +167,9 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if a.Network, err = spec.Compile(); err != nil {
 		return nil, setting.In("architecture", err)
 	}
+	a.ownModel = a.IsExternal() || s.IsImported()
+	// A job that sets a grid asks for its clamping and rounding.
+	a.OneGrid = s.Compression.WithDefaults() != Compression{Codec: s.Compression.Codec}.WithDefaults()
 	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse &&
 		mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths)
 	a.boundedCounts = s.BoundedCounts && a.devices && !mechanism.MasksOf(s.Privacy).On

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainermetrics"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -18,7 +19,9 @@ import (
 // coordinator derives it from the round's settings.
 type Shape struct {
 	Vectors []int // length of each vector
-	Scalars int   // number of scalars
+	// Tiles, if not nil, describes the update's vectors, and Vectors is empty.
+	Tiles   *tiles.Plan
+	Scalars int // number of scalars
 	// Ballots is the number of scalars, at the end of an update, in which the node votes on the
 	// next round's quantisation step sizes. The adaptive codec uses these votes.
 	Ballots     int
@@ -64,6 +67,14 @@ func (u *Update) Check(s Shape) error {
 	if err := u.checkHead(s); err != nil {
 		return err
 	}
+	if s.Tiles != nil {
+		if len(u.Tiles) != s.Tiles.Count() {
+			return fmt.Errorf("got %d tiles; expected %d", len(u.Tiles), s.Tiles.Count())
+		}
+		if err := s.Tiles.Check(0, u.Tiles); err != nil {
+			return err
+		}
+	}
 	for i, v := range u.Vectors {
 		if n := u.length(i); n != s.Vectors[i] {
 			return fmt.Errorf("vector %d: length is %d; expected %d", i, n, s.Vectors[i])
@@ -84,6 +95,9 @@ func (u *Update) checkHead(s Shape) error {
 	}
 	if err := u.checkFormat(s); err != nil {
 		return err
+	}
+	if (u.Tiles == nil) != (s.Tiles == nil) {
+		return errors.New("the update and the round differ in their use of tiles")
 	}
 	if len(u.Vectors) != len(s.Vectors) {
 		return fmt.Errorf("got %d vectors; expected %d", len(u.Vectors), len(s.Vectors))

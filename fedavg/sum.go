@@ -1,6 +1,7 @@
 package fedavg
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -15,6 +16,7 @@ import (
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/kernel"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -29,6 +31,8 @@ type Sum struct {
 	// Vectors holds the weighted sums of the updates' vectors, in steps of the quantisation grid.
 	// Each element is within ±Weight·MaxQ.
 	Vectors [][]int64
+	// Tiles takes the place of Vectors in a round with tiles. Its unit is that of the parameters.
+	Tiles *tiles.Sum
 	// Scalars is the unweighted sum of the updates' scalars. Each element is within ±Weight·MaxQ.
 	Scalars []int64
 	// Weight is the sum of the updates' weights, in [Count, MaxTotalWeight]. It is 0 in an empty
@@ -65,6 +69,9 @@ func NewSum(s Shape) *Sum {
 		Evaluations: make([]model.Evaluation, s.Evaluations), Evaluated: make([]int64, s.Evaluations),
 		summed: s.Summed, reviewed: s.Review != nil,
 	}
+	if s.Tiles != nil {
+		sum.Tiles = tiles.NewSum(s.Tiles.Count())
+	}
 	for _, n := range s.Vectors {
 		sum.Vectors = append(sum.Vectors, memory.Make[int64](n))
 	}
@@ -92,7 +99,8 @@ func (s *Sum) Sub(u *Update) error { return s.accumulate(u, -1, nil) }
 // only the parameter ranges in `parts`, or the whole vectors if `parts` is nil.
 func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	scalars := len(u.Scalars) == len(s.Scalars) || s.reviewed && len(u.Scalars) == 0
-	if len(u.Vectors) != len(s.Vectors) || !scalars || len(u.Evaluations) != len(s.Evaluations) {
+	if len(u.Tiles) != s.tileCount() || len(u.Vectors) != len(s.Vectors) || !scalars ||
+		len(u.Evaluations) != len(s.Evaluations) {
 		return fmt.Errorf("add update: the update and the sum have different shapes")
 	}
 	if u.Weight < 1 || u.Weight > MaxWeight {
@@ -119,6 +127,14 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 		}
 		if s.Evaluated[i]+sign*evaluatedCount(&u.Evaluations[i]) < 0 {
 			return fmt.Errorf("subtract update: evaluation %d of the update is not in the sum", i)
+		}
+	}
+	if s.Tiles != nil && sign < 0 {
+		return errors.New("subtract update: tiles cannot be subtracted")
+	}
+	if s.Tiles != nil {
+		if err := s.Tiles.Add(0, u.Tiles, u.Weight); err != nil {
+			return fmt.Errorf("add update: %w", err)
 		}
 	}
 	// The conversion to int32 cannot overflow, because a weight is at most 2^20.
@@ -153,6 +169,13 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	return nil
 }
 
+func (s *Sum) tileCount() int {
+	if s.Tiles == nil {
+		return 0
+	}
+	return s.Tiles.Count()
+}
+
 // evaluatedCount returns 1 if the evaluation covers at least one example, and 0 otherwise. It is
 // used to count the nodes that really contributed to a summed evaluation. A node without validation
 // examples is not counted, because it does not help to hide the other nodes' results in the sum.
@@ -180,6 +203,11 @@ func (s *Sum) Merge(o *Sum) error {
 	}
 	if s.Weight+o.Weight > MaxTotalWeight || s.Count+o.Count > MaxUpdates {
 		return fmt.Errorf("merge sums: %w", ErrTooMuch)
+	}
+	if s.Tiles != nil {
+		if err := s.Tiles.Merge(o.Tiles); err != nil {
+			return fmt.Errorf("merge sums: %w", err)
+		}
 	}
 	for i, v := range o.Vectors {
 		acc := s.Vectors[i][:len(v)]
@@ -218,7 +246,7 @@ func (s *Sum) CutMillionths() uint32 {
 
 func (s *Sum) sameShape(o *Sum) error {
 	if len(o.Vectors) != len(s.Vectors) || len(o.Scalars) != len(s.Scalars) ||
-		len(o.Evaluations) != len(s.Evaluations) {
+		len(o.Evaluations) != len(s.Evaluations) || o.tileCount() != s.tileCount() {
 		return fmt.Errorf("merge sums: the sums have different shapes")
 	}
 	for i, v := range o.Vectors {
@@ -276,7 +304,9 @@ func addCounts(dst *[]int64, src []int64, sign int64) bool {
 // Encode returns the sum's canonical encoding. Each list of integers uses the smallest width that
 // holds its values.
 func (s *Sum) Encode() []byte {
-	return s.encode(func(w *canon.Writer) { writeVectors(w, s.Vectors) })
+	var b bytes.Buffer
+	_, _ = s.WriteTo(&b) // writing to a buffer never fails
+	return b.Bytes()
 }
 
 // encode returns the sum's encoding. It writes all fields itself except the vectors, which the
@@ -296,7 +326,7 @@ func (s *Sum) encode(vectors func(*canon.Writer)) []byte {
 	return w.Buf
 }
 
-// DecodeSum decodes a sum written by Encode, and rejects any other input. The result shares no
+// DecodeSum decodes a sum without tiles that Encode wrote, and rejects any other input. The result shares no
 // memory with b.
 func DecodeSum(b []byte) (*Sum, error) {
 	r := canon.NewReader(b)

@@ -52,6 +52,9 @@ type Update struct {
 	// Vectors holds the quantised delta, followed by any extra vectors that the strategy sends.
 	// Each coordinate is within ±MaxQ.
 	Vectors [][]int32
+	// Tiles takes the place of Vectors in a round with tiles. It holds the result of tiles.Plan.Round
+	// or, in a masked round, of tiles.Plan.Hold. Its chunks are never modified.
+	Tiles [][]byte
 	// Support is nil except in a device's sparse update. Vectors then has one element, which holds
 	// only the coordinates that Support lists. They may be zero. Such an update is always encoded in
 	// the sparse format.

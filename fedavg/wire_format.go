@@ -13,6 +13,7 @@ type wireFormat struct {
 	sparse bool // zeros are omitted
 	bits   int  // bits per coordinate; 0 means whole bytes
 	coded  bool // integers are entropy-coded and padded; `sparse` and `bits` must then be unset
+	tiled  bool // the update has tiles; `coded` is then true
 }
 
 // format returns the wire format that the update's fields select. It uses bit packing only if all
@@ -20,6 +21,9 @@ type wireFormat struct {
 func (u *Update) format() wireFormat {
 	if u.Support != nil {
 		return wireFormat{sparse: true}
+	}
+	if u.Tiles != nil {
+		return wireFormat{coded: true, tiled: true}
 	}
 	if u.Coded {
 		return wireFormat{coded: true}
@@ -50,7 +54,9 @@ const (
 
 // write writes the format markers that precede a payload's version.
 func (f wireFormat) write(w *canon.Writer) {
-	if f.coded {
+	if f.tiled {
+		w.Uint(versionTiled)
+	} else if f.coded {
 		w.Uint(versionCoded)
 	}
 	if f.bits > 0 {
@@ -68,7 +74,8 @@ func readFormat(r *canon.Reader) (f wireFormat) {
 		next := r.Peek(1)
 		return len(next) == 1 && next[0] == version && r.Next(1) != nil
 	}
-	if f.coded = takes(versionCoded); f.coded {
+	f.tiled = takes(versionTiled)
+	if f.coded = f.tiled || takes(versionCoded); f.coded {
 		return f
 	}
 	if takes(versionPacked) {
@@ -83,6 +90,10 @@ func readFormat(r *canon.Reader) (f wireFormat) {
 }
 
 func (f wireFormat) writeVectors(w *canon.Writer, u *Update) {
+	if f.tiled {
+		writeTiles(w, u.Tiles)
+		return
+	}
 	vs := u.Vectors
 	if f == (wireFormat{}) {
 		writeVectors(w, vs)

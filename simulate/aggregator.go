@@ -68,7 +68,7 @@ func (plainAggregator) needsAllUpdates() bool { return false }
 func (c plainAggregator) updateBytes() int64 { return c.algorithm.UpdateBytes() }
 
 func (c plainAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, err error) {
-	shape := c.algorithm.ShapeIn(uint64(m.number))
+	shape := c.algorithm.InTiles(m.tiles).ShapeIn(uint64(m.number))
 	sum := fedavg.NewSum(shape)
 	for _, u := range m.updates {
 		if err = u.Check(shape); err == nil {
@@ -99,11 +99,15 @@ func (*secureAggregator) needsAllUpdates() bool { return true }
 func (c *secureAggregator) updateBytes() int64 {
 	// Use the size of an update in round 2. Round 1 is not typical, because some models send counts
 	// in it instead of parameter changes.
-	return updatecodec.Training(c.algorithm, 2).TypicalBytes()
+	a := c.algorithm
+	if a.Tiles(2) {
+		a = a.InTiles(c.newPlan())
+	}
+	return updatecodec.Training(a, 2).TypicalBytes()
 }
 
 func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {
-	r, held := updatecodec.Training(c.algorithm, uint64(m.number)),
+	r, held := updatecodec.Training(c.algorithm.InTiles(m.tiles), uint64(m.number)),
 		map[string]*updatecodec.PendingUpdate{}
 	r.Steps = m.steps
 	var members []secagg.Member
@@ -143,6 +147,9 @@ func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure
 		}
 		sent += int64(len(group)) * r.ForRosterGroup(g).MaskedBytes(g.Unit, false, g.Weights(allNodes)...)
 		sum, err := r.ForRosterGroup(g).Unmasked(g.Unit, false, group...)
+		if err == nil && sum.Tiles != nil {
+			m.sizes = m.sizes.Observe(sum.Tiles, weights)
+		}
 		if err == nil {
 			m.nextSteps, err = r.NextSteps(m.nextSteps, sum, weights), all.Merge(sum)
 		}

@@ -31,6 +31,7 @@ func (t *trial) setUpAttack() (err error) {
 	if t.attack == nil {
 		return nil
 	}
+	t.algorithm.OneGrid = true // attacks forge whole vectors of integers
 	if err := capability.Check(family.Part(t.algorithm.Network.Family()),
 		capability.Setting("fleet.liars", true, capability.Deltas)); err != nil {
 		return err

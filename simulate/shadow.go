@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"choir.example/internal/job/shadow"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 )
 
@@ -28,7 +29,7 @@ func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 // Like a real coordinator, updateShadow computes a diff that moves the shadow model towards the new
 // global model. It records the size of that diff. `file` is the model file that the round started
 // from.
-func (e *syncEngine) updateShadow(round int, file []byte) error {
+func (e *syncEngine) updateShadow(round int, file []byte, plan *tiles.Plan) error {
 	t := e.trial
 	e.shadow = nil
 	t.recordDiffSize(round, 0)
@@ -44,7 +45,7 @@ func (e *syncEngine) updateShadow(round int, file []byte) error {
 		t.recordDiffSize(round, int64(len(difference)))
 		return nil
 	}
-	difference, ok := shadow.Advance(file, exact, t.algorithm.Network)
+	difference, ok := shadow.Advance(file, exact, t.algorithm.Network, plan)
 	if !ok {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/filedigest"
+	"choir.example/internal/tiles"
 )
 
 // Snapshot is the state of a run after one of its rounds. To resume the run, pass the snapshot as
@@ -37,6 +38,8 @@ type Snapshot struct {
 	// state that the strategy keeps on the coordinators between rounds
 	state [][]float32
 	steps []int32 // step sizes of the adaptive quantisation grid
+	tiles []byte  // the next round's encoded tile plan, or nil
+	wraps int     // see syncEngine.wraps
 	// clientStates holds the state that the strategy keeps on each node, by node index. Nodes
 	// without such state have no entry.
 	clientStates map[int][][]float32
@@ -75,6 +78,8 @@ type snapshotHeader struct {
 	// sorted indices of the nodes that have client state
 	Nodes    []int           `json:"nodes"`
 	Steps    []int32         `json:"steps,omitempty"`
+	Tiles    []byte          `json:"tiles,omitempty"`
+	Wraps    int             `json:"wraps,omitempty"`
 	Async    *asyncState     `json:"aloft,omitempty"`
 	Compared *bestRoundState `json:"compared,omitempty"`
 
@@ -97,6 +102,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.clientStates)), Async: s.async,
 		Compared: s.bestRound, Steps: s.steps, Differences: s.diffSizes, Planned: s.planned,
 		Tails: s.tails, Series: s.series, Newest: s.newest, Scheduled: s.scheduled,
+		Tiles: s.tiles, Wraps: s.wraps,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -191,7 +197,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		// The run uses real coordinators and nodes (fidelity: system). They store the model and all
 		// other state themselves, so the snapshot contains no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
-			diffSizes: h.Differences, tails: h.Tails, series: h.Series, newest: h.Newest}, nil
+			diffSizes: h.Differences, tails: h.Tails, series: h.Series, newest: h.Newest, tiles: h.Tiles, wraps: h.Wraps}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, errTorn
 	// Reject a header that lists more node state than the body can hold. The check divides, because
@@ -305,6 +311,14 @@ func (e *syncEngine) restore(s *Snapshot) error {
 		e.trial.algorithm.CheckSteps(s.steps) != nil {
 		return errSnapshotMismatch
 	}
+	if s.tiles != nil {
+		plan, err := tiles.DecodePlan(s.tiles)
+		if err != nil || e.trial.algorithm.CheckPlan(plan, uint64(s.Round)) != nil {
+			return errSnapshotMismatch
+		}
+		e.tiles = plan
+	}
+	e.wraps = max(s.wraps, 0)
 	e.global, e.state, e.clientStates.byNode, e.steps = s.global, s.state, s.clientStates, s.steps
 	e.shadow, e.strategy = s.shadow, s.strategy
 	e.trial.trainers.restore(s.nodeStates)
@@ -314,7 +328,12 @@ func (e *syncEngine) restore(s *Snapshot) error {
 // saveSnapshot saves the engine's state after a round. For an asynchronous strategy, the last
 // argument holds the additional state of the run. It is nil for other strategies.
 func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
+	var plan []byte
+	if e.tiles != nil {
+		plan = e.tiles.Encode()
+	}
 	return e.trial.saveSnapshot(&Snapshot{Round: round, global: e.global, state: e.state,
+		tiles: plan, wraps: e.wraps,
 		clientStates: e.clientStates.byNode, steps: e.steps, async: underWay, shadow: e.shadow,
 		nodeStates: e.trial.trainers.snapshot(), strategy: e.strategy})
 }

@@ -166,9 +166,13 @@ func (s *externalStrategy) add(m *mathRound, w *worker, p participant, u *fedavg
 		return nil
 	}
 	if w.delta == nil {
-		w.delta = make([]float32, len(u.Vectors[0]))
+		w.delta = make([]float32, s.trial.algorithm.Size())
 	}
-	kernel.FromFixed(w.delta, u.Vectors[0], s.trial.algorithm.At(m.steps).GridOf(0).Step())
+	if m.tiles == nil {
+		kernel.FromFixed(w.delta, u.Vectors[0], s.trial.algorithm.At(m.steps).GridOf(0).Step())
+	} else if err := m.tiles.Delta(u.Tiles, w.delta); err != nil {
+		return err
+	}
 	for k, v := range p.assignment.runningStats {
 		w.delta[k] = v - m.global[k]
 	}

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/trainer"
 	"choir.example/internal/secagg"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 )
 
@@ -78,6 +79,8 @@ type syncEngine struct {
 	shadow       []float32
 	state        [][]float32    // state that the strategy keeps on the coordinators between rounds
 	steps        []int32        // step sizes of the next round's adaptive quantisation grid
+	tiles        *tiles.Plan    // the next round's tiles, unless that round has none
+	wraps        int            // number of overflows since the last round that had a result
 	clientStates *clientStates  // the strategy's state on each node
 	caches       []fedavg.Cache // each node's cached results from earlier rounds, by node index
 	strategy     *strategyState // an external strategy's state after the last round
@@ -117,6 +120,11 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 		sampled: drawn, errs: make([]error, len(drawn)), clientStates: e.clientStates, caches: e.caches,
 		steps: e.steps, stagedStates: kept,
 	}
+	if t.algorithm.Tiles(uint64(number)) {
+		if m.tiles = e.tiles; m.tiles == nil {
+			m.tiles = t.newPlan().Widened(e.wraps)
+		}
+	}
 	file, err := e.startFromShadow(m)
 	if err != nil {
 		return 0, err
@@ -124,13 +132,28 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	next, err := m.run(ctx, t, e.workers, e.state)
 	if t.overflowed = errors.Is(err, secagg.ErrWrapped); t.overflowed {
 		e.steps = nil
+		e.tiles = nil
+		e.wraps++
 		return 0, nil
 	} else if err != nil {
 		return 0, err
 	}
 	commit()
 	e.global, e.steps = next, m.nextSteps
-	return len(plan.counted()), e.updateShadow(number, file)
+	e.tiles = m.tiles
+	e.wraps = 0
+	if m.sizes != nil {
+		e.tiles = t.algorithm.NextPlan(m.tiles, m.sizes)
+	}
+	return len(plan.counted()), e.updateShadow(number, file, m.tiles)
+}
+
+// newPlan returns the tiles of the model's updates.
+func (t *trial) newPlan() *tiles.Plan {
+	if t.trainers == nil {
+		return t.algorithm.NewPlan(nil)
+	}
+	return t.algorithm.NewPlan(t.trainers.initialParams.External)
 }
 
 // mathRound is the state of one round with the Math fidelity.
@@ -151,7 +174,9 @@ type mathRound struct {
 	updates         []fedavg.Named
 	needsAllUpdates bool // if true, workers keep each update instead of summing them
 
-	steps, nextSteps []int32 // adaptive quantisation step sizes for this round and the next
+	steps, nextSteps []int32     // adaptive quantisation step sizes for this round and the next
+	tiles            *tiles.Plan // nil if the updates lie on one grid
+	sizes            tiles.Sizes // the sizes of the tiles in a masked round's sums
 }
 
 // run trains all sampled nodes and aggregates their updates into the next model.
@@ -198,7 +223,7 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
-	a := t.algorithm.At(m.steps)
+	a := t.algorithm.InTiles(m.tiles).At(m.steps)
 	// Choose the step sizes of the next round's quantisation grid. Skip this in a masked round,
 	// where the aggregator has already chosen them.
 	if !t.masks().On {
@@ -273,7 +298,7 @@ type worker struct {
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	w.sum = nil
 	if !w.trial.strategy.replacesSum(m) {
-		w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
+		w.sum = fedavg.NewSum(w.trial.algorithm.InTiles(m.tiles).ShapeIn(uint64(m.number)))
 	}
 	for {
 		i := int(m.next.Add(1)) - 1
@@ -287,7 +312,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		u, state, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.start, Shared: m.shared, Memory: m.clientStates.get(p.node), X: w.x, Y: w.y,
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
-			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps,
+			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps, Tiles: m.tiles,
 		})
 		if mechanism.Central(w.trial.exp.Privacy) &&
 			(errors.Is(err, model.ErrDiverged) || errors.Is(err, model.ErrEmpty)) {

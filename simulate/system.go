@@ -263,7 +263,8 @@ func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, err
 	if t.exp.Init == model.InitBaseRate {
 		a.First = t.initialParams()
 	}
-	if t.exp.Own.Strategy == nil && t.exp.Own.Rule == nil && a.Public == nil && a.First == nil {
+	if t.exp.Own.Strategy == nil && t.exp.Own.Rule == nil && a.Public == nil && a.First == nil &&
+		t.attack == nil {
 		return nil
 	}
 	return func(*choirv1.JobSpec) (*fedavg.Algorithm, error) { return &a, nil }

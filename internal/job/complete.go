@@ -108,7 +108,7 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 	if b.Schema.Problem() == schemas.Texts {
 		return d.completeForTexts()
 	}
-	if b.Schema != nil && b.Start != nil && isImported(b.Start) {
+	if b.Schema != nil && b.Start != nil && b.Start.IsImported() {
 		d.Settings = fineTuningSettings(b.Schema, d.Settings)
 		return l
 	}
@@ -163,12 +163,10 @@ func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 	}
 	a.Frozen, a.Layers = patterns, slices.Clone(a.Layers)
 	for i, l := range a.Layers {
-		a.Layers[i].Frozen = isFrozenScale(l)
+		a.Layers[i].Frozen = fedavg.IsFrozenScale(l)
 	}
 	return a
 }
-
-func isFrozenScale(l model.LayerSpec) bool { return l.Frozen && l.Kind == "scale" }
 
 // maskedLeafRows is the default minimum number of rows in a leaf (leaf_rows) for tree models with
 // secure aggregation. LightGBM uses the same default.

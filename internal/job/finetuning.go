@@ -24,14 +24,6 @@ const (
 	smallLearningRate = 1e-4
 )
 
-// isImported reports whether the settings describe a network that was imported from another
-// framework. It assumes so if the network reads raw inputs, or starts with a frozen layer that
-// scales inputs in [0, 1] to pixel values.
-func isImported(s *fedavg.Settings) bool {
-	layers := s.Architecture.Layers
-	return len(layers) > 0 && (s.Inputs == schemas.InputsRaw || isFrozenScale(layers[0]))
-}
-
 // fineTuningSettings chooses the optimiser and learning rate for a job that starts from an imported
 // network. It changes nothing if the job sets a learning rate.
 func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {

@@ -23,7 +23,7 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 	if reflect.DeepEqual(d.Architecture, model.Architecture{Name: model.TreesName}) {
 		unnamed.Architecture = model.Architecture{}
 	}
-	imported := d.Start != "" && (b.Start == nil || isImported(b.Start) ||
+	imported := d.Start != "" && (b.Start == nil || b.Start.IsImported() ||
 		b.Start.Architecture.IsExternal() || b.hasKey("rounds") && d.Rounds == 0)
 	return unnamed.HasDefaultSettings() && personal.SupportsSchema(b.Schema) && !imported &&
 		!d.Privacy.Protects() && d.Publish != jobspec.PublishNone

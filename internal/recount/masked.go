@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/secagg"
+	"choir.example/internal/tiles"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -179,6 +180,17 @@ func (k *Collector) updates(
 		return round, nil, err
 	}
 	job = jobWithReview(job.Since(r.run.Began).WithSteps(r.steps), r.opened, k.plain[a])
+	// The log holds only the digest of a round's tiles, but each unmasked update has them.
+	for _, payload := range k.plain[a] {
+		if p, err := fedavg.DecodePayload(payload); err == nil && p.Tiles != nil {
+			plan, err := tiles.PlanOfHeld(p.Tiles)
+			if err != nil {
+				return round, nil, err
+			}
+			job = job.InTiles(plan)
+			break
+		}
+	}
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	round.SeparateEvaluations = r.fixed.InSets && !r.fixed.Whole
 	seed, maxWeight := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)

@@ -18,6 +18,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/tiles"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -239,11 +240,14 @@ func sumPayloads(held []Held) (*fedavg.Sum, error) {
 		}
 		if i == 0 {
 			sum = fedavg.NewSum(shapeOf(p))
+			if p.Tiles != nil {
+				sum.Tiles = tiles.NewSum(len(p.Tiles))
+			}
 		}
 		// In an evaluation-only round, nodes report extra statistics in the Scalars field (see
 		// package review). Nodes that run an older version of choir omit them, so treat missing
 		// scalars as zeros.
-		if len(p.Vectors) == 0 && len(p.Evaluations) > 0 {
+		if len(p.Vectors)+len(p.Tiles) == 0 && len(p.Evaluations) > 0 {
 			n := max(len(sum.Scalars), len(p.Scalars))
 			for _, scalars := range []*[]int64{&sum.Scalars, &p.Scalars} {
 				if len(*scalars) == 0 {

@@ -43,7 +43,7 @@ type checker struct {
 
 func (v *View) newChecker() *checker {
 	key := digest("check", v.digest[:])
-	return &checker{coefficients: v.layout.Cipher.stream(key[:])}
+	return &checker{coefficients: v.layout.Cipher.streams(key[:])(0)}
 }
 
 func (c *checker) add(numbers []int64, signed bool) {

@@ -18,6 +18,9 @@ type Section struct {
 	// Modular allows a node's own values to exceed the section's bit width (Bits). They are then
 	// sent modulo 2^Bits. The sum over all nodes must still fit in that width.
 	Modular bool
+	// Tile masks the section independently of the others; see tile.go. A tile is signed, and has at
+	// most MaxTile values.
+	Tile bool
 }
 
 // Layout describes the shape of the vector that a node masks: the number of values in each section
@@ -29,8 +32,9 @@ type Layout struct {
 }
 
 // Input is a callback that supplies the values that a node masks. It fills dst with the values of
-// the given section, starting at the given offset. dst is zeroed beforehand and has at most 4,096
-// elements. Each value is requested exactly once, in order.
+// the given section, starting at the given offset. dst is zeroed beforehand, and each value is
+// requested exactly once. Tiles are requested first, whole and concurrently. The other sections
+// follow in order, at most 4,096 values at a time.
 type Input func(section, offset int, dst []int64) error
 
 const sectionSize = 4 + 1 + 1
@@ -68,6 +72,10 @@ func (l Layout) check() error {
 			return fmt.Errorf("section %d has %d values of %d bits; expected 0 to 2^31-1 values of 1 "+
 				"to 64 bits", i, s.Length, s.Bits)
 		}
+		if s.Tile && (!s.Signed || s.Length > MaxTile) {
+			return fmt.Errorf("section %d is a tile, so it must be signed and have at most %d values",
+				i, MaxTile)
+		}
 		if size += packedSize(s.Length, s.Bits); size > math.MaxInt32 {
 			return fmt.Errorf("a masked input would exceed 2 GiB at section %d", i)
 		}
@@ -79,7 +87,7 @@ func (l Layout) append(b []byte) []byte {
 	b = le.AppendUint32(append(b, byte(l.Cipher)), uint32(len(l.Sections)))
 	for _, s := range l.Sections {
 		b = append(le.AppendUint32(b, uint32(s.Length)), byte(s.Bits),
-			flag(s.Signed)|flag(s.Modular)<<1)
+			flag(s.Signed)|flag(s.Modular)<<1|flag(s.Tile)<<2)
 	}
 	return b
 }
@@ -88,8 +96,8 @@ func (r *reader) layout() Layout {
 	l := Layout{Cipher: Cipher(r.byte()), Sections: make([]Section, r.count(4, sectionSize))}
 	for i := range l.Sections {
 		length, bits, flags := int(r.uint(4)), r.byte(), r.byte()
-		r.require(flags <= 3)
-		l.Sections[i] = Section{length, bits, flags&1 != 0, flags&2 != 0}
+		r.require(flags <= 7)
+		l.Sections[i] = Section{length, bits, flags&1 != 0, flags&2 != 0, flags&4 != 0}
 	}
 	r.require(l.check() == nil)
 	return l

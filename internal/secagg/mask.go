@@ -3,6 +3,7 @@ package secagg
 import (
 	"crypto/aes"
 	"crypto/cipher"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -26,13 +27,21 @@ func (c Cipher) check() error {
 	return nil
 }
 
-// stream returns the key stream for key. The nonce and the counter start at zero, which is safe
-// because each key is used for only one stream.
-func (c Cipher) stream(key []byte) cipher.Stream {
+// streams returns the key streams of a key, by their number. Each must be used only once.
+func (c Cipher) streams(key []byte) func(number uint64) cipher.Stream {
 	if c == ChaCha20 {
-		return must(chacha20.NewUnauthenticatedCipher(key, make([]byte, chacha20.NonceSize)))
+		key := slices.Clone(key)
+		return func(number uint64) cipher.Stream {
+			nonce := binary.BigEndian.AppendUint64(make([]byte, 4, chacha20.NonceSize), number)
+			return must(chacha20.NewUnauthenticatedCipher(key, nonce))
+		}
 	}
-	return cipher.NewCTR(must(aes.NewCipher(key)), make([]byte, aes.BlockSize))
+	block := must(aes.NewCipher(key))
+	return func(number uint64) cipher.Stream {
+		var counter [aes.BlockSize]byte
+		binary.BigEndian.PutUint64(counter[:], number)
+		return cipher.NewCTR(block, counter[:])
+	}
 }
 
 // zeros is a buffer of zero bytes, and must never be modified. Encrypting it with a stream cipher
@@ -42,7 +51,8 @@ var zeros [8 * chunkLength]byte
 // A mask is a stream of pseudorandom values that covers all sections of an input and the input's
 // checksum. It can be applied only once.
 type mask struct {
-	stream   cipher.Stream
+	// streams returns stream 1 + i for a tile that is section i, and stream 0 for all other sections.
+	streams  func(number uint64) cipher.Stream
 	check    uint64
 	subtract bool
 }
@@ -51,7 +61,7 @@ func (v *View) newMask(secret []byte, subtract bool, purpose string, members ...
 	key := derive(secret, v.digest, 32+16, purpose, members...)
 	defer clear(key)
 	check := reduce(le.Uint64(key[40:]), le.Uint64(key[32:]))
-	return mask{v.layout.Cipher.stream(key[:32]), check, subtract}
+	return mask{v.layout.Cipher.streams(key[:32]), check, subtract}
 }
 
 // ownMask returns the mask that only this member adds. If subtract is true, it returns the negated
@@ -83,9 +93,9 @@ func newMasker(masks []mask) *masker {
 	for _, k := range masks {
 		m.check = addCheck(m.check, k.check, k.subtract)
 		if k.subtract {
-			m.minus = append(m.minus, k.stream)
+			m.minus = append(m.minus, k.streams(0))
 		} else {
-			m.plus = append(m.plus, k.stream)
+			m.plus = append(m.plus, k.streams(0))
 		}
 	}
 	return m
@@ -145,7 +155,15 @@ func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte
 	data := dst[start+v.layout.headerSize():]
 	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
 	defer clear(buffer)
+	var err error
+	if checker.word, err = v.maskTiles(data, masks, in); err != nil {
+		clear(dst[start:])
+		return nil, err
+	}
 	for c := range v.layout.chunks() {
+		if c.Tile {
+			continue
+		}
 		numbers := buffer[:c.Length]
 		clear(numbers)
 		err := in(c.section, c.offset, numbers)

@@ -33,7 +33,9 @@ func SelfTest(c Cipher) error {
 // knownInput computes the masked test vector that DESIGN.md specifies.
 func knownInput(c Cipher) ([]byte, error) {
 	v := &View{digest: digest("self-test"), layout: Layout{c, []Section{
-		{2100, 31, true, false}, {70, 13, false, false}, {5, 64, true, false},
+		{Length: 2100, Bits: 31, Signed: true},
+		{Length: 70, Bits: 13},
+		{Length: 5, Bits: 64, Signed: true},
 	}}}
 	seed := v.digest[:]
 	secret, err := sharedSecret(maskKey(seed), [32]byte{9})

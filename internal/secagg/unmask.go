@@ -79,9 +79,16 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, error) {
 	data := make([]byte, len(sum.data))
 	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
+	var err error
+	if checker.word, err = v.unmaskTiles(ctx, data, sum.data, masks); err != nil {
+		return nil, err
+	}
 	for c := range v.layout.chunks() {
 		if err := ctx.Err(); err != nil {
 			return nil, err
+		}
+		if c.Tile {
+			continue
 		}
 		numbers := buffer[:c.Length]
 		c.unpack(numbers, sum.data[c.from:c.to], 0)

@@ -68,6 +68,8 @@ type Round struct {
 	// Steps holds the step sizes of the quantisation grid for a training round. It is copied from
 	// Job.Steps when the round opens.
 	Steps []int32 `json:",omitempty"`
+	// Tiles is the blob of a training round's tile plan. It is zero if the updates lie on one grid.
+	Tiles Digest `json:",omitzero"`
 	// Fleet is the number of nodes that are eligible for the job, whether online or not. It is 0
 	// for legacy jobs, whose specification has no algorithm.
 	Fleet uint32 `json:",omitempty"`

@@ -150,7 +150,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 			"current one: %w",
 			r.Number, j.Name, ErrStale)
 	}
-	r.Steps = j.stepsFor(r)
+	if err := j.openTiles(r, c); err != nil {
+		return err
+	}
 	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 		r.Shadow = j.Shadow.Blob
 	}
@@ -386,6 +388,10 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	}
 	if j.IsBacktesting() {
 		w.String("backtest")
+	}
+	if !r.Tiles.IsZero() {
+		w.String("tiles")
+		w.Fixed(r.Tiles[:])
 	}
 	if r.NodeProtocol > 0 {
 		w.String("protocol")

@@ -122,7 +122,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if err != nil {
 		return err
 	}
-	if err := j.updateSteps(r, c.Steps); err != nil {
+	if err := j.closeTiles(r, c); err != nil {
 		return err
 	}
 	if r.Evaluation, err = t.evaluations(j, spec, r, c.Evaluations); err != nil {

@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/present/advice"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/internal/tiles"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -82,9 +83,14 @@ func (t *transition) consumeRound(
 	//   - The attempt was already exempt (see Job.Forgiven).
 	//   - The round used an adaptive quantisation grid (r.Steps), so its sum may have overflowed.
 	//     The next round runs without that grid and cannot overflow.
-	if !c.Skip && !c.Waits && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
+	//   - The round's tiles overflowed, and the next round can have a wider range.
+	widens := c.Wrapped && !r.Tiles.IsZero() && j.Wraps < tiles.MaxWraps
+	if widens {
+		j.Wraps++
+	} else if !c.Skip && !c.Waits && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
+	j.Tiles = Digest{}
 	j.Voided, j.Forgiven, j.Steps = r.Number, 0, nil
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
 	onlyVoid := reasons.New(reasons.NoRoundClosed, r.Number, why)

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/reasons"
 	"choir.example/internal/state"
+	"choir.example/internal/tiles"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -172,6 +173,9 @@ type roundUpdates struct {
 	// steps holds the quantisation step sizes for the next round. They are derived from a masked
 	// round's sums if the job uses the adaptive codec.
 	steps []int32
+	// sizes holds the sizes of a masked round's tiles, and nextTiles the plan that follows from them.
+	sizes     tiles.Sizes
+	nextTiles []byte
 	// underflowPPM is the fraction of the summed update's values that were rounded to zero because
 	// the quantisation grid was too coarse. It is in parts per million.
 	underflowPPM uint32
@@ -191,7 +195,10 @@ func (rs *Rounds) merge(
 		return nil, err
 	}
 	all := &roundUpdates{}
-	shape := p.RoundShape(r)
+	shape, err := rs.Shape(j, r)
+	if err != nil {
+		return nil, abandon(err)
+	}
 	var each func([]byte) error
 	if p.PerUpdate(r) {
 		each = func(payload []byte) error {

@@ -17,6 +17,9 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	for _, node := range g.Names(g.Survivors) {
 		weights = append(weights, uint64(u.round.Accepted[node].Weight))
 	}
+	if sum.Tiles != nil {
+		u.all.sizes = u.all.sizes.Observe(sum.Tiles, weights)
+	}
 	u.all.steps = e.NextSteps(u.all.steps, sum, weights)
 	return nil
 }
@@ -27,7 +30,7 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 // dropping the largest updates.
 func overflowError(group int) error {
 	return &uncountedError{wrapped: true, abandonError: abandonf(
-		"group %d: %v because the group's updates have become larger; the next round uses the exact "+
-			"encoding",
+		"group %d: %v because the group's updates have become larger; the next round uses a wider "+
+			"range",
 		group+1, secagg.ErrWrapped)}
 }

@@ -78,7 +78,11 @@ func (u *maskedSetup) encodingOf(r *state.Round) (updatecodec.Round, error) {
 	if err != nil {
 		return updatecodec.Round{}, err
 	}
-	e := p.forRound(r).Round(r.Kind, r.Number, len(r.Candidates))
+	job, err := u.rounds.jobIn(p, r)
+	if err != nil {
+		return updatecodec.Round{}, err
+	}
+	e := job.Round(r.Kind, r.Number, len(r.Candidates))
 	e.SeparateEvaluations = r.Masks.Apart()
 	return e, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
@@ -20,6 +21,7 @@ type ParsedJob struct {
 	// rootSize is the number of public rows on which the robust aggregation rule FLTrust trains its
 	// reference update. 0 means all rows.
 	rootSize int
+	lastPlan atomic.Pointer[knownPlan] // see Rounds.tilePlan
 }
 
 // ParsedJob returns the parsed specification of an existing job. The first call for a job may fetch
@@ -92,12 +94,17 @@ func (rs *Rounds) Shape(j *state.Job, r *state.Round) (fedavg.Shape, error) {
 	if err != nil {
 		return fedavg.Shape{}, err
 	}
-	return p.RoundShape(r), nil
+	job, err := rs.jobIn(p, r)
+	if err != nil {
+		return fedavg.Shape{}, err
+	}
+	return job.ShapeOf(r.Kind, r.Number, len(r.Candidates)), nil
 }
 
-// RoundShape returns the shape that an update in the round must have.
-func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
-	return p.forRound(r).ShapeOf(r.Kind, r.Number, len(r.Candidates))
+// jobIn is like ParsedJob.forRound, but also sets the round's tiles.
+func (rs *Rounds) jobIn(p *ParsedJob, r *state.Round) (jobspec.Job, error) {
+	plan, _, err := rs.tilePlan(p, r.Tiles)
+	return p.forRound(r).InTiles(plan), err
 }
 
 // forRound returns the job's specification adjusted for round r. It sets the round's quantisation

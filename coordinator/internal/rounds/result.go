@@ -117,8 +117,11 @@ func (rs *Rounds) storeNextModel(
 	all.underflowPPM = roundUnderflow(p, r, all.sum)
 	// Choose the step sizes of the next round's quantisation grid. In a masked round, they were
 	// already chosen when the group sums were unmasked.
-	if r.Masks == nil {
+	if r.Masks == nil && r.Tiles.IsZero() {
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
+	}
+	if all.nextTiles, err = rs.storeNextSteps(ctx, p, r, all.sizes); err != nil {
+		return m, err
 	}
 	if m.model, err = rs.storeAndKeep(ctx, p, global); err != nil || len(kept) == 0 {
 		return m, err
@@ -135,9 +138,12 @@ func (rs *Rounds) nextModel(
 	kept [][]float32,
 	all *roundUpdates,
 ) ([]float32, error) {
-	a := *p.Algorithm.At(r.Steps)
+	job, err := rs.jobIn(p, r)
+	if err != nil {
+		return nil, abandon(err)
+	}
+	a := *job.Algorithm
 	var x, y []float32
-	var err error
 	if a.Strategy.Needs().Public || a.Trusts() {
 		if x, y, err = rs.publicExamples(ctx, j, p); err != nil {
 			return nil, err

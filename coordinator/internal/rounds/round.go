@@ -63,6 +63,9 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 		plan.Reviewed = rs.reviewed(plan)
 		rs.planBaselines(plan)
 	}
+	if err := rs.planTiles(ctx, plan); err != nil {
+		return nil, err
+	}
 	rs.adopt(ctx, plan)
 	if err := rs.ProposeAsLeader(ctx,
 		&choirv1.Command{Body: &choirv1.Command_OpenRound{OpenRound: plan}}); err != nil {
@@ -108,7 +111,8 @@ func (rs *Rounds) close(
 		return err
 	}
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: all.digest[:], Term: r.Term, Review: review,
-		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.underflowPPM}
+		Counted: state.Bitmap(all.counted), Steps: all.steps, Tiles: all.nextTiles,
+		ErasedPpm: all.underflowPPM}
 	if cmd.Estimates, err = rs.estimates(ctx, j, r, all); err != nil {
 		return err
 	}

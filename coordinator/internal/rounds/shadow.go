@@ -27,6 +27,10 @@ func (rs *Rounds) storeShadow(
 	if !shadow.HasDiff(p.Algorithm, r.Number) {
 		return nil, nil
 	}
+	plan, _, err := rs.tilePlan(p, r.Tiles)
+	if err != nil || plan != nil && plan.Rounded() == 0 {
+		return nil, err
+	}
 	memory.Release(4 * p.Network.Size()) // the new model's parameters are no longer needed
 	file, err := rs.takeShadow(ctx, p.spec.Name, r)
 	// The previous approximate (shadow) model could not be loaded, so no difference can be
@@ -41,7 +45,7 @@ func (rs *Rounds) storeShadow(
 	if err != nil {
 		return nil, fmt.Errorf("model %v: %w", made, err)
 	}
-	difference, ok := shadow.Advance(file, exact, p.Network)
+	difference, ok := shadow.Advance(file, exact, p.Network, plan)
 	if !ok {
 		return nil, nil
 	}

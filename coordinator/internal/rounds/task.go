@@ -30,6 +30,9 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	t.Reviewed, t.AgainstServed, t.BaselineCounts = r.Reviewed, r.AgainstServed, r.BaselineCounts
 	t.Scorecards = r.Scorecards
 	t.NodeProtocol = r.NodeProtocol
+	if !r.Tiles.IsZero() {
+		t.TilesId = r.Tiles[:]
+	}
 	t.Backtest = j.IsBacktesting()
 	t.Restarts = j.Restarts
 	t.Statuses = tablespec.StatusesOf(j.TableSettings)
@@ -65,7 +68,7 @@ func KeepsUpdate(r *state.Round, node string) bool {
 // Blobs lists a round's temporary blobs, such as its batches of updates and its secret shares. The
 // round no longer needs them once it has ended.
 func Blobs(r *state.Round) []state.Digest {
-	ids := append([]state.Digest{r.Strategy, r.Shadow}, r.Candidates...)
+	ids := append([]state.Digest{r.Strategy, r.Shadow, r.Tiles}, r.Candidates...)
 	for _, b := range r.Batches {
 		ids = append(ids, b.ID)
 	}

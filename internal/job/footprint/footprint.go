@@ -101,6 +101,9 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	// parameters, and the other holds a correction that is added to the trainer's gradients.
 	case copies+needs.Scalars > 0:
 		copies += 2
+	// With tiles, the trained parameters do not overwrite the model.
+	case a.Tiles(2):
+		copies++
 	}
 	// DP-SGD needs six more float32-sized copies of the parameters: one for the gradient of a
 	// single row or user, two for the float64 sum, two for the int64 noise, and one for the integer

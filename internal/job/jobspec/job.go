@@ -1,13 +1,16 @@
 package jobspec
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/eval/review"
@@ -18,6 +21,7 @@ import (
 	"choir.example/internal/job/query"
 	"choir.example/internal/job/trainercode"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -180,6 +184,34 @@ func (j Job) WithSteps(steps []int32) Job {
 	return j
 }
 
+// InTiles returns a copy of the job for a round with the given tile plan, which may be nil.
+func (j Job) InTiles(plan *tiles.Plan) Job {
+	if j.Query == nil {
+		j.Algorithm = j.Algorithm.InTiles(plan)
+	}
+	return j
+}
+
+// TilesOf returns the validated tile plan of a task, or nil if it has none.
+func (j Job) TilesOf(t *choirv1.Task) (*tiles.Plan, error) {
+	if len(t.TilesId) == 0 {
+		return nil, nil
+	}
+	id := blob.ID(t.Tiles)
+	if !bytes.Equal(id[:], t.TilesId) || t.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN ||
+		j.Query != nil {
+		return nil, errors.New("the task's tiles do not belong to its round")
+	}
+	plan, err := tiles.DecodePlan(t.Tiles)
+	if err == nil {
+		err = j.CheckPlan(plan, t.Key.GetRound())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return plan, nil
+}
+
 // WithReview returns a copy of the job for an evaluation round that compares the given number of
 // models row by row. If `served` is true, the last model is the release currently in use.
 func (j Job) WithReview(models int, served bool) Job {
@@ -216,7 +248,8 @@ func (r reviewScalars) Check(scalars []int64, updates int64) error {
 // ForTask returns a copy of the job that is configured for the round of task t.
 func (j Job) ForTask(t *choirv1.Task) Job {
 	j.BaselineCounts, j.Scorecards = t.BaselineCounts, t.Scorecards
-	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
+	plan, _ := j.TilesOf(t) // a node checks its task first
+	return j.InTiles(plan).WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
 }
 
 // ForScalars returns a copy of the job for an evaluation round in which a node sent these scalars.

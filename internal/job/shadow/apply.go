@@ -37,6 +37,8 @@ func Apply(file, chain []byte) (_ []byte, err error) {
 			err = errors.New("the model to which the difference applies is not a valid model file")
 		case a.rest[0] == versionEdits:
 			file, err = a.edit(file)
+		case a.rest[0] == versionTiles:
+			err = a.applyTiles(file[from:])
 		default:
 			err = a.apply(file[from:])
 		}

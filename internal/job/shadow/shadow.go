@@ -5,7 +5,7 @@
 // their shadow. The quantisation error stays in the residual, so later rounds correct it (error
 // feedback).
 //
-//	difference, ok := shadow.Advance(file, exact, network) // on a coordinator
+//	difference, ok := shadow.Advance(file, exact, network, plan) // on a coordinator
 //	file, err := shadow.Apply(file, difference)            // on a node, with the same result
 //
 // A shadow is an ordinary model file. Both functions update its parameters in place, with
@@ -23,6 +23,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 )
 
@@ -47,17 +48,23 @@ func HasDiff(a *fedavg.Algorithm, round uint64) bool {
 }
 
 // Advance moves the nodes' approximate model (the shadow) towards the exact model, and returns the
-// difference that it applied. `file` is the shadow's model file and is modified in place. Running
-// statistics, such as those of BatchNorm, are copied exactly, because quantisation could make a
-// variance negative.
+// difference that it applied. `file` is the shadow's model file and is modified in place. `plan`
+// holds the round's tiles. Without tiles, all parameters share one step. Running statistics, such
+// as those of BatchNorm, are then copied exactly, because rounding could make a variance negative.
 //
 // ok is false, and nothing is modified, if the two files differ in anything other than their
 // trained parameters, or if a parameter's magnitude exceeds 2^100.
-func Advance(file, exact []byte, network *model.Network) (difference []byte, ok bool) {
-	from, to := bodyStart(exact), len(exact)-FrozenBytes(exact, network)
+func Advance(
+	file, exact []byte, network *model.Network, plan *tiles.Plan,
+) (difference []byte, ok bool) {
+	from := bodyStart(exact)
+	to := len(exact) - FrozenBytes(exact, network)
 	if from == 0 || len(file) != len(exact) || !bytes.Equal(file[:from], exact[:from]) ||
 		!bytes.Equal(file[to:], exact[to:]) {
 		return nil, false
+	}
+	if plan != nil {
+		return advanceTiles(file[from:to], exact[from:to], plan)
 	}
 	var running []model.Range
 	if family.Part(network.Family()).Has(capability.Trainer) {

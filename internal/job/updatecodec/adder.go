@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"choir.example/fedavg"
+	"choir.example/internal/tiles"
 )
 
 // Adder reads and sums the payloads of one round on a coordinator. It reads each payload as a
@@ -62,8 +63,15 @@ func IsPlain(a Adder) bool {
 type plainAdder struct{ shape fedavg.Shape }
 
 func (a plainAdder) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a.shape} }
-func (a plainAdder) SumBytes() int  { return 8 * (a.shape.Scalars + int(coordinates(a.shape))) }
 func (plainAdder) Group(string) int { return 0 }
+
+func (a plainAdder) SumBytes() int {
+	n := a.shape.Scalars + int(coordinates(a.shape))
+	if p := a.shape.Tiles; p != nil {
+		n += p.Vectors() * p.Len()
+	}
+	return 8 * n
+}
 
 // Limit implements Adder. It includes space for the header and for the histograms of evaluations. A
 // sparse vector is encoded as alternating runs of zeros and non-zero values. Limit assumes the
@@ -74,6 +82,11 @@ func (a plainAdder) Limit() int64 {
 		width = 6
 	}
 	n := 60<<10 + int64(s.Scalars)*9 + int64(s.Evaluations)*(20<<10) + width*coordinates(s)
+	if s.Tiles != nil {
+		for i := range s.Tiles.Count() {
+			n += int64(tiles.MaxChunk(s.Tiles.Tile(i)))
+		}
+	}
 	if s.Coded {
 		// An entropy-coded payload can be larger: each scalar takes up to 10 bytes, and padding
 		// adds up to an eighth of the size.
@@ -120,7 +133,13 @@ func (s *plainSum) Clear() {
 	for _, v := range vectors {
 		clear(v)
 	}
+	tiled := s.sum.Tiles
+	if tiled != nil {
+		tiled.Clear()
+	}
 	rest.Vectors = nil
+	rest.Tiles = nil
 	*s.sum = *fedavg.NewSum(rest)
+	s.sum.Tiles = tiled
 	s.sum.Vectors = vectors
 }

@@ -6,17 +6,21 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 
 	"choir.example/fedavg"
+	"choir.example/internal/tiles"
 )
 
 // updatePass holds the state for one sequential read of an update during masking. It includes the
 // random generator for rounding the update's values.
 type updatePass struct {
 	*fedavg.Update
-	rotated [][]float32 // if not nil, the randomly rotated vectors to send instead of Update.Vectors
-	seed    uint64
-	random  *rand.ChaCha8 // created on first use
+	rotated    [][]float32 // if not nil, the randomly rotated vectors to send instead of Update.Vectors
+	held       *tiles.Held // the update's tiles, or nil
+	overflowed atomic.Bool // whether a value of the tiles did not fit into its lane
+	seed       uint64
+	random     *rand.ChaCha8 // created on first use
 }
 
 // dither returns the random generator for the stochastic rounding of the update.
@@ -34,6 +38,9 @@ func (u *updatePass) dither() *rand.ChaCha8 {
 	}
 	h, le := sha256.New(), binary.LittleEndian
 	b := le.AppendUint64([]byte("choir/dither/v1"), u.seed)
+	if u.held != nil {
+		b = append(b, u.held.Key[:]...)
+	}
 	for _, s := range u.Scalars {
 		b = le.AppendUint64(b, uint64(s))
 	}

@@ -34,7 +34,7 @@ func Of(shape fedavg.Shape) Encoding { return Encoding{shape} }
 func (e Encoding) Encode(h fedavg.Header, u *fedavg.Update) ([]byte, error) {
 	p := &fedavg.Payload{Header: h, Update: *u}
 	p.Sparse, p.Bits, p.Coded = e.shape.Sparse, e.shape.Bits, e.shape.Coded
-	if err := p.Check(e.shape); err != nil {
+	if err := checkExceptTiles(&p.Update, e.shape); err != nil {
 		return nil, err
 	}
 	return p.Encode(), nil
@@ -45,4 +45,15 @@ func coordinates(s fedavg.Shape) (n int64) {
 		n += int64(length)
 	}
 	return n
+}
+
+// checkExceptTiles validates a node's own update. It spares decoding the tiles that the node has
+// just encoded.
+func checkExceptTiles(u *fedavg.Update, shape fedavg.Shape) error {
+	rest := *u
+	if shape.Tiles != nil && len(u.Tiles) >= shape.Tiles.Count() {
+		rest.Tiles = nil
+		shape.Tiles = nil
+	}
+	return rest.Check(shape)
 }

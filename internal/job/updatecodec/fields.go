@@ -43,6 +43,9 @@ func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 	for i := range r.Shape.Vectors {
 		all = append(all, r.vectorField(i, unit)...)
 	}
+	if r.Shape.Tiles != nil {
+		all = append(all, overflowField())
+	}
 	if r.Differences > 0 {
 		all = append(all, r.differences(evaluates))
 		evaluates = false

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/secagg"
+	"choir.example/internal/tiles"
 )
 
 // frame defines the layout of the masked updates of one secure aggregation group. It converts each
@@ -19,6 +20,7 @@ import (
 type frame struct {
 	round  Round
 	fields []field
+	lanes  *tiles.Lanes // nil unless the round has tiles
 	// layout gives the length and bit width of each field. Each width is just large enough for the
 	// sum over all members that may send an update.
 	layout secagg.Layout
@@ -34,7 +36,7 @@ func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, err
 	if r.members == nil {
 		r = r.ForGroup(weights, len(weights))
 	}
-	f := &frame{r, r.fields(unit, evaluates), secagg.Layout{Cipher: Cipher(r.Masks)}}
+	f := &frame{r, r.fields(unit, evaluates), r.lanes(unit), secagg.Layout{Cipher: Cipher(r.Masks)}}
 	for _, field := range f.fields {
 		minN, maxN := field.total(weights)
 		s := secagg.Section{Length: field.length, Bits: max(bits.Len64(uint64(maxN)), 1)}
@@ -43,6 +45,12 @@ func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, err
 		}
 		s.Modular = field.ring > 0
 		f.layout.Sections = append(f.layout.Sections, s)
+	}
+	if f.lanes != nil {
+		for _, l := range f.lanes.All {
+			f.layout.Sections = append(f.layout.Sections,
+				secagg.Section{Length: l.Length, Bits: l.Bits, Signed: true, Modular: l.Wraps, Tile: true})
+		}
 	}
 	return f, nil
 }
@@ -89,6 +97,9 @@ func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 		e.Positives, e.Negatives = make([]int64, bins), make([]int64, bins)
 		e.Sums = make([]int64, r.extraSums())
 	}
+	if err := f.addTiles(s, total); err != nil {
+		return nil, err
+	}
 	buffer := make([]int64, chunkSize)
 	for i, field := range f.fields {
 		minN, maxN := field.total(weights)
@@ -99,7 +110,11 @@ func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 				field.check(offset, numbers, minN, maxN)); err != nil {
 				return nil, err
 			}
-			field.write(s, offset, numbers)
+			if field.write != nil {
+				field.write(s, offset, numbers)
+			} else if numbers[0] > 0 { // see overflowField
+				return nil, secagg.ErrWrapped
+			}
 		}
 	}
 	if err := cmp.Or(f.checkEvaluations(s), f.checkClip(s), s.Check()); err != nil {
@@ -168,6 +183,9 @@ func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64
 // allows it (see Rotates).
 func (r Round) TypicalBytes() int64 {
 	r.Steps = make([]int32, len(r.Shape.Vectors))
+	if p := r.Shape.Tiles; p != nil {
+		r.Shape.Tiles = p.Next(slices.Repeat(tiles.Sizes{1}, p.Count()), r.Adaptive)
+	}
 	weight := uint64(min(4096, r.Shape.WeightCap))
 	if r.Tally != nil {
 		weight = 4096

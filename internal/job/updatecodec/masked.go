@@ -136,7 +136,9 @@ func (m *Masked) Unmask(
 	}
 	sum, err := m.groups[group].frame.sum(m.roster.Groups[group].Weights(masked.sum.Members()),
 		inputOf(total))
-	if err != nil {
+	if errors.Is(err, secagg.ErrWrapped) {
+		return nil, invalid, err
+	} else if err != nil {
 		return nil, invalid, fmt.Errorf("%w: %w", secagg.ErrBadSum, err)
 	}
 	sum.Salt = masked.salt

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/secagg"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 )
 
@@ -15,6 +16,7 @@ type PendingUpdate struct {
 	round   Round
 	update  *fedavg.Update
 	rotated [][]float32 // if not nil, the randomly rotated vectors to send instead of update.Vectors
+	held    *tiles.Held // the update's tiles, or nil
 	seed    uint64
 	// separateEvaluations holds the node's evaluations if they are masked separately from the rest
 	// of the update; see Round.SeparateEvaluations. It is nil otherwise, or if the node evaluated
@@ -24,11 +26,16 @@ type PendingUpdate struct {
 
 // NewPending validates and copies an update. `seed` is the node's random seed for this round. The
 // seed is the same in every attempt, so that a retry gives the same model.
-func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error) {
-	if err := u.Check(r.Shape); err != nil {
+func (r Round) NewPending(u *fedavg.Update, seed uint64) (_ *PendingUpdate, err error) {
+	if err := checkExceptTiles(u, r.Shape); err != nil {
 		return nil, err
 	}
 	h, rest := &PendingUpdate{round: r, seed: seed}, *u
+	if r.Shape.Tiles != nil {
+		if h.held, err = r.Shape.Tiles.ReadHeld(u.Tiles); err != nil {
+			return nil, err
+		}
+	}
 	if r.narrow() {
 		h.rotated, rest.Vectors = r.rotate(u), nil
 	}
@@ -114,7 +121,12 @@ func (h *PendingUpdate) EncodeIn(
 // could make the group's sum overflow.
 func (h *PendingUpdate) input(f *frame) secagg.Input {
 	u, weight := &updatePass{Update: h.update, rotated: h.rotated, seed: h.seed}, h.Weight()
+	u.held = h.held
 	return func(section, offset int, dst []int64) error {
+		if section >= len(f.fields) {
+			u.fillTile(f.lanes, section-len(f.fields), dst)
+			return nil
+		}
 		field := &f.fields[section]
 		field.read(u, offset, dst)
 		minN, maxN := field.bounds(weight)
@@ -142,11 +154,12 @@ func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*
 	for _, h := range group {
 		inputs = append(inputs, h.input(f))
 	}
-	one := make([]int64, chunkSize)
 	return f.sum(weights, func(section, offset int, dst []int64) error {
+		clear(dst)
+		one := make([]int64, len(dst))
 		for _, input := range inputs {
-			clear(one[:len(dst)])
-			if err := input(section, offset, one[:len(dst)]); err != nil {
+			clear(one)
+			if err := input(section, offset, one); err != nil {
 				return err
 			}
 			for k := range dst {

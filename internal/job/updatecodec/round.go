@@ -47,7 +47,7 @@ type Round struct {
 	// Adaptive is true if this round may compress updates with the adaptive codec. It is false if
 	// the job does not use that codec. A compressed sum can overflow, and the round must then be
 	// repeated. Adaptive is therefore also false if a repeated round would leak information (see
-	// isDeterministic). [Round.Rotates] checks further conditions.
+	// fedavg.Algorithm.isDeterministic). [Round.Rotates] checks further conditions.
 	Adaptive bool
 	// `Steps` holds the quantisation step size with which each vector is compressed. Each size is
 	// stored as an exponent that intcodec.CheckStep has validated. If the slice is empty, the
@@ -71,22 +71,13 @@ type Round struct {
 func Training(a *fedavg.Algorithm, number uint64) Round {
 	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
 		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs(),
-		Adaptive: a.Adaptive && !isDeterministic(a), Spacing: a.Grid.Step(), Number: number, banded: a.Coarse}
+		Adaptive: a.CompressesMasked(), Spacing: a.Grid.Step(), Number: number, banded: a.Coarse}
 	nth := family.RoundInRun(number, a.Began)
 	if t := family.ForTraining(a.Network.Family(), a.Coarse).Tally(nth, a.Recount); t != nil {
 		r.Limit, r.Adaptive = fedavg.MaxQ, false
 		r.Tally, _ = t.(family.Bounded)
 	}
 	return r
-}
-
-// isDeterministic reports whether a node's update may be fully determined by the model and the
-// node's rows. Masked updates of this kind must not be compressed, because a compressed sum can
-// overflow and force a retry. The retry would put identical updates into a second sum, and
-// subtracting the two sums could reveal one node's update.
-func isDeterministic(a *fedavg.Algorithm) bool {
-	_, once := a.Strategy.(fedavg.FedSGD)
-	return once || a.Local.Optimiser.Kind == "gd"
 }
 
 // Terms returns a job's requirements on its secure aggregation groups.

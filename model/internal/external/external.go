@@ -11,6 +11,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"maps"
 	"path"
 	"slices"
@@ -174,6 +175,17 @@ func (e *External) CheckFinite(at int, params []float32) error {
 		at -= flat.NumElements(t.Shape)
 	}
 	return flat.ErrNaN
+}
+
+// TrainedShapes yields the shape and the original type of each trained tensor, in order.
+func (e *External) TrainedShapes() iter.Seq2[[]int, string] {
+	return func(yield func([]int, string) bool) {
+		for _, t := range e.trained {
+			if !yield(t.Shape, cmp.Or(e.Types[t.Name], t.DType)) {
+				return
+			}
+		}
+	}
 }
 
 // tensors returns all tensors of the model. The trained tensors share memory with params.

@@ -39,7 +39,8 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	if s.Query != nil {
 		return s, w.checkQuery(t, s)
 	}
-	if err := s.CheckSteps(t.Steps); err != nil {
+	_, err = s.TilesOf(t.Task)
+	if err := cmp.Or(err, s.CheckSteps(t.Steps)); err != nil {
 		return nil, fmt.Errorf("job %s: %w", t.Job.Name, err)
 	}
 	if s.Declared.Devices && t.Grouping > 0 {

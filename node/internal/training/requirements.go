@@ -54,6 +54,10 @@ func HeldBytes(s *ParsedJob, t *choirv1.Task) (bytes int64) {
 		for _, length := range shape.Vectors {
 			bytes += 8 * int64(length)
 		}
+		if p := shape.Tiles; p != nil {
+			exact := int64(p.Len() - p.Rounded())
+			bytes += int64(p.Vectors()) * (8*int64(p.Rounded()) + 22*exact)
+		}
 	}
 	return bytes
 }

@@ -47,6 +47,7 @@ func (w *Trainer) train(
 ) (*fedavg.Update, error) {
 	w.epochTimes.begin(w.EpochClock)
 	work := fedavg.Work{Seed: NodeSeed(t, w.Name), Round: t.Key.Round, Steps: t.Steps, Pause: w.Pause}
+	work.Tiles = s.ForTask(t).Plan()
 	before, err := begin(&work)
 	if err != nil {
 		return nil, err
@@ -75,7 +76,9 @@ func (w *Trainer) train(
 		return nil, err
 	}
 	w.epochTimes.end(t.Job.Name)
-	u.Cut = fedavg.Cut{Updates: 1, Coordinates: int64(client.Saturated())}
+	if work.Tiles == nil {
+		u.Cut = fedavg.Cut{Updates: 1, Coordinates: int64(client.Saturated())}
+	}
 	if needs.Memory > 0 {
 		if err := w.StrategyState.savePending(t.Key, s.spec, client.Memory()); err != nil {
 			return nil, err

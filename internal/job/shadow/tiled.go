@@ -1,0 +1,127 @@
+package shadow
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/kernel"
+	"choir.example/internal/platform/parallel"
+	"choir.example/internal/tiles"
+)
+
+// versionTiles is the first byte of a difference in which each tile has its own step. The step 0
+// means that the tile's new values follow as they are.
+const versionTiles = 3
+
+// stepAtBudget is the step that needs 1.75 bits for normally distributed values, as a multiple of
+// their root mean square. Other values with the same root mean square need fewer.
+const stepAtBudget = 1.5
+
+type tileScratch struct {
+	floats [tiles.Size]float32
+	ints   [tiles.Size]int32
+	bytes  []byte
+}
+
+var tileScratches parallel.Pool[tileScratch]
+
+// advanceTiles implements Advance for the trained parameters of a round with tiles. It copies exact
+// tiles, and rounds each other tile's residual with a step of its own.
+//
+// ok is false if all tiles are exact. Nodes then download the model itself.
+func advanceTiles(file, exact []byte, plan *tiles.Plan) (difference []byte, ok bool) {
+	// Values that are counted, not trained, follow the tiles. Only a round of counts changes them.
+	end := 4 * plan.Len()
+	if plan.Rounded() == 0 || len(file) < end || !slices.Equal(file[end:], exact[end:]) {
+		return nil, false
+	}
+	extraBits := 8*float64(Budget(plan.Rounded()))/float64(plan.Rounded()) - 1.75
+	ratio := math.Ldexp(stepAtBudget, -int(max(extraBits, 0)))
+	all := plan.Tiles()
+	chunks := make([][]byte, len(all))
+	err := parallel.For(len(all), &tileScratches, func(i int, s *tileScratch) error {
+		t := all[i]
+		old := file[4*t.From : 4*t.To]
+		next := exact[4*t.From : 4*t.To]
+		residual := s.floats[:t.Len()]
+		q := s.ints[:t.Len()]
+		copy(raw.Bytes(residual), next)
+		kernel.Axpy(residual, -1, raw.Floats(old))
+		step := float32(max(ratio*tiles.RMS(residual), minTileStep))
+		if t.Exact || !(step <= maxMagnitude) {
+			chunks[i] = append(make([]byte, 4, 4+len(next)), next...)
+			copy(old, next)
+			return nil
+		}
+		kernel.ToFixed(q, residual, 1/float64(step), 1<<20)
+		s.bytes = binary.LittleEndian.AppendUint32(s.bytes[:0], math.Float32bits(step))
+		s.bytes = entropy.Append(s.bytes, q)
+		chunks[i] = slices.Clone(s.bytes)
+		s.add(old, q, step)
+		return nil
+	})
+	w := canon.Writer{Buf: []byte{versionTiles}}
+	w.Uint(uint64(len(all)))
+	for i, t := range all {
+		w.Uint(uint64(t.Len()))
+		w.Bytes(chunks[i])
+	}
+	return w.Buf, err == nil
+}
+
+// minTileStep keeps a step a normal float32.
+const minTileStep = 0x1p-100
+
+// add adds q × step to the float32 values in span.
+func (s *tileScratch) add(span []byte, q []int32, step float32) {
+	if raw.IsZero(q) {
+		return
+	}
+	change := s.floats[:len(q)]
+	kernel.FromFixed(change, q, float64(step))
+	x := raw.Floats(span)
+	kernel.Add(x, x, change)
+	// x is a copy if the file is not aligned in memory. Otherwise this has no effect.
+	copy(span, raw.Bytes(x))
+}
+
+// applyTiles decodes the next difference, and applies it to the tensor data of a model file.
+func (a *applier) applyTiles(body []byte) error {
+	r := canon.NewReader(a.rest[1:])
+	type piece struct{ span, chunk []byte }
+	var pieces []piece
+	for count := r.Len(6); len(pieces) < count; {
+		length := r.Uint()
+		chunk := r.Bytes()
+		if length > tiles.Size || 4*int(length) > len(body) || len(chunk) < 4 {
+			return errTruncated
+		}
+		pieces = append(pieces, piece{body[:4*length], chunk})
+		body = body[4*length:]
+	}
+	if r.Err() != nil {
+		return errTruncated
+	}
+	a.rest = r.Next(r.Left())
+	return parallel.For(len(pieces), &tileScratches, func(i int, s *tileScratch) error {
+		span := pieces[i].span
+		values := pieces[i].chunk[4:]
+		step := math.Float32frombits(binary.LittleEndian.Uint32(pieces[i].chunk))
+		if step == 0 && len(values) == len(span) {
+			copy(span, values)
+			return nil
+		}
+		q := s.ints[:len(span)/4]
+		rest, err := entropy.Decode(q, values)
+		if err != nil || len(rest) > 0 || !(step >= minTileStep && step <= maxMagnitude) {
+			return errors.New("a tile of the model difference is corrupt")
+		}
+		s.add(span, q, step)
+		return nil
+	})
+}
