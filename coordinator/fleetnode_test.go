@@ -174,9 +174,13 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	}
 	j := s.Jobs[key.Job]
 	p, err := c.rounds.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	r := j.Find(key.Round, key.Number)
+	shape, err := c.rounds.Shape(j, r)
 	if err == nil {
-		r := j.Find(key.Round, key.Number)
-		u, err = c.rounds.Collector(key, updatecodec.Plain(p.RoundShape(r)), p.PerUpdate(r)).Add(u)
+		u, err = c.rounds.Collector(key, updatecodec.Plain(shape), p.PerUpdate(r)).Add(u)
 	}
 	if err == nil {
 		_, err = service.awaitOutcome(ctx, key, n.name, u.Digest, u.Dropped)

@@ -30,7 +30,7 @@ func BenchmarkNode(b *testing.B) {
 		length int
 	}{{AES, 4096}, {AES, 1e6}, {AES, 13e6}, {ChaCha20, 1e6}} {
 		b.Run(fmt.Sprint(ciphers[c.cipher], "/", c.length), func(b *testing.B) {
-			layout := Layout{c.cipher, []Section{{c.length, 31, true, false}}}
+			layout := Layout{c.cipher, []Section{{c.length, 31, true, false, false}}}
 			signed := outcome(must(r.group.View(r.all(), layout)).digest, r.all())
 			for i := range r.nodes {
 				r.confirmations[i] = sign(identity(i), "confirmation", signed, nil)
@@ -64,7 +64,7 @@ func BenchmarkLeader(b *testing.B) {
 	for _, lost := range []int{0, 10, 30} {
 		b.Run(fmt.Sprint("lost=", lost), func(b *testing.B) {
 			r := newRound(b, 50, usual)
-			r.layout = Layout{AES, []Section{{1e6, 31, true, false}}}
+			r.layout = Layout{AES, []Section{{1e6, 31, true, false, false}}}
 			survivors := fullSet(50 - lost/2)
 			r.share(r.all()).finish(survivors)
 			start := cpu()

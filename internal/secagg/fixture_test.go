@@ -12,8 +12,9 @@ import (
 var (
 	usual    = Terms{HideAmong: 2, Colluders: 1}
 	someWork = sha256.Sum256([]byte("round 1"))
-	small    = Layout{AES, []Section{{70, 13, true, false}, {0, 5, false, false},
-		{3, 64, true, false}, {9, 27, false, false}}}
+	small    = Layout{AES, []Section{{70, 13, true, false, false}, {0, 5, false, false, false},
+		{3, 64, true, false, false}, {9, 27, false, false, false},
+		{1100, 11, true, false, true}}}
 )
 
 func identity(i int) ed25519.PrivateKey {

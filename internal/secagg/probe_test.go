@@ -99,7 +99,7 @@ func TestProbeIsBoundToMemberAndView(t *testing.T) {
 // This test checks the test vector in DESIGN.md.
 func TestKnownProbe(t *testing.T) {
 	v := &View{digest: digest("self-test"), layout: Layout{AES, []Section{
-		{2100, 31, true, false}, {70, 13, false, false}, {5, 64, true, false},
+		{2100, 31, true, false, false}, {70, 13, false, false, false}, {5, 64, true, false, false},
 	}}}
 	const want = "6791b633a51708480d48ad50c7cc2484c04bf65a3c34d782ba7a8ae7efc4e15b"
 	if got := digest("probe", v.maskZeros()); hex.EncodeToString(got[:]) != want {

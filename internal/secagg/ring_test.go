@@ -25,7 +25,7 @@ func edgy(random *rand.Rand, s Section) []int64 {
 func TestPackedNumbersAddLikeSingleOnesAtEveryWidth(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for width := 1; width <= 64; width++ {
-		s := Section{chunkLength + 1 + random.IntN(200), width, width%3 != 0, false}
+		s := Section{chunkLength + 1 + random.IntN(200), width, width%3 != 0, false, false}
 		a, b := edgy(random, s), edgy(random, s)
 		sum := func(member int, numbers []int64) *Sum {
 			out := &Sum{members: setOf(member), layout: Layout{AES, []Section{s}}}
@@ -51,7 +51,7 @@ func TestPackedNumbersAddLikeSingleOnesAtEveryWidth(t *testing.T) {
 func TestTheCheckWordIsThatOfBigIntegers(t *testing.T) {
 	random, p := rand.New(rand.NewPCG(3, 4)), big.NewInt(prime)
 	for _, signed := range []bool{true, false} {
-		numbers := append(edgy(random, Section{500, 64, signed, false}), prime, -prime, prime+1)
+		numbers := append(edgy(random, Section{500, 64, signed, false, false}), prime, -prime, prime+1)
 		v := &View{}
 		c, stream := v.newChecker(), make([]byte, 8*len(numbers))
 		v.newChecker().coefficients.XORKeyStream(stream, stream)

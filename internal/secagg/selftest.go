@@ -36,6 +36,7 @@ func knownInput(c Cipher) ([]byte, error) {
 		{Length: 2100, Bits: 31, Signed: true},
 		{Length: 70, Bits: 13},
 		{Length: 5, Bits: 64, Signed: true},
+		{Length: 1100, Bits: 12, Signed: true, Tile: true},
 	}}}
 	seed := v.digest[:]
 	secret, err := sharedSecret(maskKey(seed), [32]byte{9})

@@ -36,7 +36,7 @@ func TestSumsMergeInAnyOrderAndKeepTheirArguments(t *testing.T) {
 
 func TestMaskingAllocatesLittleButItsResult(t *testing.T) {
 	r := newRound(t, 3, usual)
-	r.layout = Layout{AES, []Section{{1 << 20, 31, true, false}}}
+	r.layout = Layout{AES, []Section{{1 << 20, 31, true, false, false}}}
 	r.share(r.all()).open(setOf(0))
 	dst := make([]byte, 0, r.layout.Size())
 	var before, after runtime.MemStats

@@ -13,7 +13,7 @@ import (
 func TestTheSumIsExactWhenNodesAreLostInEveryStep(t *testing.T) {
 	for _, cipher := range []Cipher{AES, ChaCha20} {
 		r := newRound(t, 10, usual) // t = 6
-		wide := []Section{{2*chunkLength + 5, 32, true, false}, {5, 33, true, false}}
+		wide := []Section{{2*chunkLength + 5, 32, true, false, false}, {5, 33, true, false, false}}
 		r.layout = Layout{cipher, append(wide, small.Sections...)}
 		sharers := r.all().without(4)
 		survivors := sharers.without(0).without(7)
@@ -78,7 +78,7 @@ func TestGuardAWrongMaskReleasesNothing(t *testing.T) {
 
 func TestEveryFlippedBitOfAnInputIsFound(t *testing.T) {
 	r := newRound(t, 3, usual)
-	r.layout = Layout{AES, []Section{{3, 13, true, false}, {2, 64, false, false}}}
+	r.layout = Layout{AES, []Section{{3, 13, true, false, false}, {2, 64, false, false, false}}}
 	r.share(r.all()).finish(r.all())
 	others, seeds := r.sum(setOf(1, 2)), recovered(r)
 	found := func() bool {
@@ -128,15 +128,15 @@ func TestSumsAtTheLimitsAreExactAndWrapsAreFound(t *testing.T) {
 		values [3]int64
 		wraps  bool
 	}{
-		{Section{70, 8, true, false}, [3]int64{42, 42, 43}, false},
-		{Section{70, 8, true, false}, [3]int64{42, 43, 43}, true},
-		{Section{70, 8, true, false}, [3]int64{-128, -128, 127}, true},
-		{Section{70, 8, true, false}, [3]int64{-128, -127, 127}, false},
-		{Section{70, 1, false, false}, [3]int64{1, 0, 1}, true},
-		{Section{2, 64, true, false}, [3]int64{math.MinInt64, -1, 1}, false},
-		{Section{2, 64, true, false}, [3]int64{math.MaxInt64, 0, 1}, true},
-		{Section{2, 64, false, false}, [3]int64{math.MaxInt64, math.MaxInt64, 1}, false},
-		{Section{2, 64, false, false}, [3]int64{-1, 0, 1}, true},
+		{Section{70, 8, true, false, false}, [3]int64{42, 42, 43}, false},
+		{Section{70, 8, true, false, false}, [3]int64{42, 43, 43}, true},
+		{Section{70, 8, true, false, false}, [3]int64{-128, -128, 127}, true},
+		{Section{70, 8, true, false, false}, [3]int64{-128, -127, 127}, false},
+		{Section{70, 1, false, false, false}, [3]int64{1, 0, 1}, true},
+		{Section{2, 64, true, false, false}, [3]int64{math.MinInt64, -1, 1}, false},
+		{Section{2, 64, true, false, false}, [3]int64{math.MaxInt64, 0, 1}, true},
+		{Section{2, 64, false, false, false}, [3]int64{math.MaxInt64, math.MaxInt64, 1}, false},
+		{Section{2, 64, false, false, false}, [3]int64{-1, 0, 1}, true},
 	} {
 		r := newRound(t, 3, usual)
 		r.layout = Layout{AES, []Section{c.Section}}
@@ -176,8 +176,8 @@ func TestTheCoordinatorRefusesMessagesOfOthers(t *testing.T) {
 		g.CheckShares(0, r.shares[1]), g.CheckShares(4, r.shares[1]), g.CheckShares(-1, nil),
 		second(g.Boxes(3, only(r.shares, fewer))), second(g.Boxes(0, only(r.shares, setOf(0, 1)))),
 		second(g.View(all.With(4), small)), second(g.View(all, Layout{Cipher: 2})),
-		second(g.View(all, Layout{AES, []Section{{1, 65, false, false}}})),
-		second(g.View(all, Layout{AES, []Section{{math.MaxInt32, 8, false, false}}})),
+		second(g.View(all, Layout{AES, []Section{{1, 65, false, false, false}}})),
+		second(g.View(all, Layout{AES, []Section{{math.MaxInt32, 8, false, false, false}}})),
 		second(v.ReadInput(0, r.inputs[1])), second(other.ReadInput(0, r.inputs[0])),
 		second(v.ReadInput(0, r.sum(setOf(0, 1)).Encode(nil))),
 		second(v.ReadInput(-1, r.inputs[0])),

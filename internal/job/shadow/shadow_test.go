@@ -31,7 +31,7 @@ func dense(inputs int) *model.Model {
 
 func follow(t testing.TB, file []byte, m *model.Model) []byte {
 	t.Helper()
-	difference, ok := Advance(file, must(m.Encode()), m.Network)
+	difference, ok := Advance(file, must(m.Encode()), m.Network, nil)
 	if !ok {
 		t.Fatal("no difference")
 	}
@@ -145,7 +145,7 @@ func TestFollowRefuses(t *testing.T) {
 	huge.Params[0] = math.MaxFloat32
 	for _, other := range []*model.Model{dense(4), huge} {
 		file := must(m.Encode())
-		if _, ok := Advance(file, must(other.Encode()), m.Network); ok ||
+		if _, ok := Advance(file, must(other.Encode()), m.Network, nil); ok ||
 			!bytes.Equal(file, must(m.Encode())) {
 			t.Error("it followed, or changed the file")
 		}
@@ -206,7 +206,7 @@ func BenchmarkFollow(b *testing.B) {
 	b.SetBytes(int64(len(file)))
 	for b.Loop() {
 		copy(file, start)
-		Advance(file, exact, m.Network)
+		Advance(file, exact, m.Network, nil)
 	}
 }
 

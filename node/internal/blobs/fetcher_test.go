@@ -101,7 +101,7 @@ func TestWrongChainMeansTheWholeModel(t *testing.T) {
 	next := nodetest.Model(t, "m", 2)
 	exact, _ := nodetest.Encode(t, next)
 	second := slices.Clone(first)
-	right, _ := shadow.Advance(second, exact, next.Network)
+	right, _ := shadow.Advance(second, exact, next.Network, nil)
 	for _, c := range []struct {
 		chain    []byte
 		requests string
@@ -126,7 +126,7 @@ func TestTruncatedBaseMeansTheWholeModel(t *testing.T) {
 	next := nodetest.Model(t, "m", 2)
 	exact, _ := nodetest.Encode(t, next)
 	second := slices.Clone(first)
-	chain, _ := shadow.Advance(second, exact, next.Network)
+	chain, _ := shadow.Advance(second, exact, next.Network, nil)
 	for _, size := range []int{3, 20, len(first) - 4, len(first) - 1} {
 		synctest.Test(t, func(t *testing.T) {
 			f, s := withShelf(t, t.TempDir())
