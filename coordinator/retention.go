@@ -220,7 +220,10 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string
 //     is missing, a node downloads the whole shadow model instead.
 //   - The next round's tile plan. If it is missing, that round is not compressed.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
-	ids = append(j.Shadow.Blobs(), j.Tiles)
+	ids = j.Shadow.Blobs()
+	if !j.Tiles.IsZero() {
+		ids = append(ids, j.Tiles)
+	}
 	for _, spec := range j.Specs() {
 		ids = append(ids, publicSets(spec)...)
 	}

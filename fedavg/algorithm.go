@@ -8,8 +8,6 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/codec"
-	"choir.example/internal/job/capability"
-	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/tiles"
 	"choir.example/model"
@@ -242,6 +240,3 @@ func (a *Algorithm) trainedNetwork() *model.Network {
 // element for each parameter that is trained by gradient descent. They exclude frozen layers, and
 // parameters that are obtained by counting, such as a recommender's counts of item pairs.
 func (a *Algorithm) Size() int { return a.trainedNetwork().Size() - a.trainedNetwork().Frozen() }
-
-// IsExternal reports whether a trainer trains the model.
-func (a *Algorithm) IsExternal() bool { return family.Part(a.Network.Family()).Has(capability.Trainer) }

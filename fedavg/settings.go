@@ -167,7 +167,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if a.Network, err = spec.Compile(); err != nil {
 		return nil, setting.In("architecture", err)
 	}
-	a.ownModel = a.IsExternal() || s.IsImported()
+	a.ownModel = family.Part(a.Network.Family()).Has(capability.Trainer) || s.IsImported()
 	// A job that sets a grid asks for its clamping and rounding.
 	a.OneGrid = s.Compression.WithDefaults() != Compression{Codec: s.Compression.Codec}.WithDefaults()
 	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse &&

@@ -23,19 +23,23 @@ func (a *Algorithm) Tiles(round uint64) bool {
 		!a.Each() && a.Clip == 0 && !a.Privacy.Protects()
 }
 
-// NewPlan returns the tiles of the algorithm's updates. external describes the model if it is a
-// trainer's, and is otherwise nil.
-func (a *Algorithm) NewPlan(external *model.External) *tiles.Plan {
+// IsOwnModel reports whether the model is a trainer's, or an imported network.
+func (a *Algorithm) IsOwnModel() bool { return a.ownModel }
+
+// NewPlan returns the tiles of the algorithm's updates for a run that starts from the given
+// parameters. external describes the model if it is a trainer's, and is otherwise nil.
+func (a *Algorithm) NewPlan(external *model.External, params []float32) *tiles.Plan {
 	var tensors []tiles.Tensor
 	if external != nil {
 		types := map[string]tiles.NumberType{"F16": tiles.Float16, "BF16": tiles.BFloat16}
-		for shape, dtype := range external.TrainedShapes() {
-			tensors = append(tensors, tiles.Tensor{Shape: shape, Type: types[dtype]})
+		for t, dtype := range external.TrainedTensors() {
+			tensors = append(tensors,
+				tiles.Tensor{Shape: t.Shape, Type: types[dtype], Values: params[t.Offset:][:t.Len()]})
 		}
 	} else {
 		for _, t := range a.trainedNetwork().Tensors() {
 			if !t.Frozen {
-				tensors = append(tensors, tiles.Tensor{Shape: t.Shape})
+				tensors = append(tensors, tiles.Tensor{Shape: t.Shape, Values: params[t.Offset:][:t.Len()]})
 			}
 		}
 	}

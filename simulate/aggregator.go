@@ -101,7 +101,7 @@ func (c *secureAggregator) updateBytes() int64 {
 	// in it instead of parameter changes.
 	a := c.algorithm
 	if a.Tiles(2) {
-		a = a.InTiles(c.newPlan())
+		a = a.InTiles(c.newPlan(c.initialParams()))
 	}
 	return updatecodec.Training(a, 2).TypicalBytes()
 }

@@ -122,7 +122,7 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	}
 	if t.algorithm.Tiles(uint64(number)) {
 		if m.tiles = e.tiles; m.tiles == nil {
-			m.tiles = t.newPlan().Widened(e.wraps)
+			m.tiles = t.newPlan(e.global).Widened(e.wraps)
 		}
 	}
 	file, err := e.startFromShadow(m)
@@ -148,12 +148,12 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	return len(plan.counted()), e.updateShadow(number, file, m.tiles)
 }
 
-// newPlan returns the tiles of the model's updates.
-func (t *trial) newPlan() *tiles.Plan {
+// newPlan returns the tiles for training a model with the given parameters.
+func (t *trial) newPlan(params []float32) *tiles.Plan {
 	if t.trainers == nil {
-		return t.algorithm.NewPlan(nil)
+		return t.algorithm.NewPlan(nil, params)
 	}
-	return t.algorithm.NewPlan(t.trainers.initialParams.External)
+	return t.algorithm.NewPlan(t.trainers.initialParams.External, params)
 }
 
 // mathRound is the state of one round with the Math fidelity.

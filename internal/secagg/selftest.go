@@ -8,8 +8,8 @@ import (
 
 // knownAnswers holds the expected SHA-256 of the result of knownInput for each cipher.
 var knownAnswers = [...]string{
-	AES:      "232a83c68c72e8931fd63c3de69beca801370f55fb17f21d2b78bcba5ab00fe6",
-	ChaCha20: "07df0cd18d2b964e0b9007534bc4c17934290e1088c47b7a544689307f405c8b",
+	AES:      "94e315054bd59aed951f7585dd9c2cfa7fb8a976b66d6c650750beb4a505426d",
+	ChaCha20: "733ff5199d679a4bff36df07c4fd37a652416e4475b567de0d0ccffcbc98da68",
 }
 
 // SelfTest masks a fixed input with fixed secrets, and compares the result with a known value. One

@@ -132,7 +132,7 @@ func (p *Plan) wideLane(i int) (valueBits, exponent int) {
 		return 30, size - 15
 	case !p.own: // ±32
 		valueBits, exponent = 22, -16
-	case p.Len() < 1<<20: // ±32,768
+	case p.Len() < largeModel: // ±32,768
 		valueBits, exponent = 42, -26
 	default: // ±64
 		valueBits, exponent = 30, -23

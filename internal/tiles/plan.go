@@ -28,18 +28,6 @@ import (
 // Size is the maximum number of values in a tile.
 const Size = 8192
 
-// The values of a user's own model may have any scale, and some must keep their sign. These limits
-// select the tensors that are never rounded.
-const (
-	// A model below smallModel values is often a linear model or a set of centroids, whose columns
-	// have unlike scales.
-	smallModel = 1 << 17
-	// A vector below smallVector values is a bias, a scale or a statistic. A longer one is taken for
-	// a flattened model.
-	smallVector = 1 << 16
-	smallTensor = 1 << 12
-)
-
 // Limits on a decoded plan.
 const (
 	maxTensors = 1 << 20
@@ -62,6 +50,8 @@ const (
 type Tensor struct {
 	Shape []int
 	Type  NumberType
+	// Values holds the tensor of a user's own model as training starts; see exactTensors.
+	Values []float32
 }
 
 // Tile is a range of values within one tensor.
@@ -97,23 +87,13 @@ type Plan struct {
 // shape of the tensors. own is false for a built-in network. Its inputs are standardised, so all
 // of its tensors may be rounded.
 func NewPlan(tensors []Tensor, vectors int, own bool) *Plan {
-	lengths := make([]int, len(tensors))
-	axes := make([]int, len(tensors)) // those longer than 1
-	size := 0
-	for i, t := range tensors {
-		lengths[i] = 1
-		for _, n := range t.Shape {
-			lengths[i] *= n
-			if n > 1 {
-				axes[i]++
-			}
-		}
-		size += lengths[i]
+	exact := make([]bool, len(tensors))
+	if own {
+		exact = exactTensors(tensors)
 	}
 	p := &Plan{vectors: vectors, own: own}
-	for i, n := range lengths {
-		small := size < smallModel || n < smallTensor || axes[i] < 2 && n < smallVector
-		p.addTensor(n, own && small, tensors[i].Type)
+	for i, t := range tensors {
+		p.addTensor(t.len(), exact[i], t.Type)
 	}
 	return p
 }

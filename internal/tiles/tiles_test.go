@@ -16,7 +16,14 @@ import (
 
 // mixedTensors has a bias, a small matrix, and two large tensors whose last tiles are short.
 var mixedTensors = []Tensor{{Shape: []int{5000}}, {Shape: []int{30, 40}},
-	{Shape: []int{300, 500}}, {Shape: []int{8292, 1, 8}}}
+	even(300, 500), even(8292, 1, 8)}
+
+// even returns a tensor of random values, which no size makes exact.
+func even(shape ...int) Tensor {
+	t := Tensor{Shape: shape}
+	t.Values = normal(rand.New(rand.NewPCG(0, 0)), t.len(), 1)
+	return t
+}
 
 func normal(r *rand.Rand, n int, scale float64) []float32 {
 	x := make([]float32, n)
@@ -70,7 +77,6 @@ func TestShapesChooseTheExactTensors(t *testing.T) {
 		{[]int{1 << 16}, true, true, false},
 		{nil, true, true, true},
 		{[]int{100, 784}, false, true, true},
-		{[]int{200, 784}, false, true, false},
 		{[]int{10}, false, false, false},
 	} {
 		tensors := []Tensor{{Shape: c.shape}}
@@ -83,8 +89,32 @@ func TestShapesChooseTheExactTensors(t *testing.T) {
 	}
 }
 
+func TestShallowModelsOfUnknownScalesAreExact(t *testing.T) {
+	zeros := Tensor{Shape: []int{40, 4000}, Values: make([]float32, 160_000)}
+	unscaled := even(40, 4000)
+	padded := even(4000, 40)
+	for row := range 40 {
+		unscaled.Values[4000*row+7] *= 1e-4
+		padded.Values[row] = 0
+	}
+	for name, c := range map[string]struct {
+		tensors []Tensor
+		want    bool
+	}{
+		"a linear model of zeros": {[]Tensor{zeros, even(40)}, true},
+		"centroids":               {[]Tensor{unscaled}, true},
+		"embeddings":              {[]Tensor{padded, even(40, 10)}, false},
+		"a flattened network":     {[]Tensor{even(200_000)}, false},
+		"an adapter":              {[]Tensor{zeros, even(40, 4000), zeros, even(40, 4000)}, false},
+	} {
+		if got := NewPlan(c.tensors, 1, true).Tile(0).Exact; got != c.want {
+			t.Errorf("%s: exact is %v", name, got)
+		}
+	}
+}
+
 func TestPlanComesBack(t *testing.T) {
-	p := NewPlan(append(mixedTensors, Tensor{Shape: []int{0}}, Tensor{[]int{3}, BFloat16}), 2, true)
+	p := NewPlan(append(mixedTensors, Tensor{Shape: []int{0}}, Tensor{Shape: []int{3}, Type: BFloat16}), 2, true)
 	sizes := make(Sizes, p.Count())
 	for i := range sizes[:len(sizes)-12] {
 		sizes[i] = math.Ldexp(1, i%9-20)
@@ -125,7 +155,7 @@ func TestExactTilesKeepEveryDigit(t *testing.T) {
 
 func TestRoundingFollowsEachTile(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	p := NewPlan([]Tensor{{Shape: []int{32, Size}}}, 1, true)
+	p := NewPlan([]Tensor{even(32, Size)}, 1, true)
 	var x []float32
 	for i := range 32 {
 		x = append(x, normal(r, Size, math.Pow(10, float64(i-16)))...)
@@ -375,7 +405,9 @@ func TestWideSumsHideTheLattice(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 12))
 	for _, number := range []NumberType{Float32, Float16, BFloat16} {
 		for _, n := range []int{2000, 1 << 17} {
-			p := NewPlan([]Tensor{{Shape: []int{n}, Type: number}}, 1, true)
+			tensor := even(n)
+			tensor.Type = number
+			p := NewPlan([]Tensor{tensor}, 1, true)
 			base := slices.Repeat([]float32{64}, n)
 			lattice := spacing(64, number)
 			changed := slices.Clone(base)

@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/internal/state"
 	"choir.example/internal/tiles"
-	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -28,8 +27,8 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	if err != nil || !p.Tiles(open.Key.Round) {
 		return nil // the round reports a job that cannot be parsed
 	}
-	// Reading the tensors of a large model is slow, so use the previous plan where there is one.
-	// A run's first round has none, because it may train another model, and by much more.
+	// A run's first round has no previous plan, because it may train another model, and by much
+	// more than the last round did.
 	if previous := j.TilesOfRun(); !previous.IsZero() {
 		plan, _, err := rs.tilePlan(p, previous)
 		if err == nil && p.CheckPlan(plan, open.Key.Round) == nil {
@@ -37,15 +36,14 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 			return nil
 		}
 	}
-	var external *model.External
-	if p.IsExternal() {
-		m, err := rs.LoadModel(ctx, state.Digest(open.Model))
-		if err != nil {
-			return err
-		}
-		external = m.External
+	m, err := rs.LoadModel(ctx, state.Digest(open.Model))
+	if err != nil {
+		return err
 	}
-	id, err := rs.storeTilePlan(ctx, p, p.NewPlan(external).Widened(int(j.Wraps)))
+	if len(m.Params) != p.Network.Size() {
+		return abandonf("model %x does not have the job's architecture", open.Model)
+	}
+	id, err := rs.storeTilePlan(ctx, p, p.NewPlan(m.External, m.Params).Widened(int(j.Wraps)))
 	open.Tiles = id[:]
 	return err
 }

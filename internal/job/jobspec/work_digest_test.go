@@ -17,6 +17,7 @@ func TestWorkDigestCoversTheTask(t *testing.T) {
 	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped",
 		"next", "shadowed", "grouping", "regrouping", // older nodes share groups and do not support sets
 		"last_replacement",              // may change during a round
+		"tiles",                         // the node checks them against tiles_id
 		"terms", "statuses", "restarts"} // used only in refusals; they do not affect any update
 	fields := (&choirv1.Task{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {

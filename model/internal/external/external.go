@@ -177,13 +177,16 @@ func (e *External) CheckFinite(at int, params []float32) error {
 	return flat.ErrNaN
 }
 
-// TrainedShapes yields the shape and the original type of each trained tensor, in order.
-func (e *External) TrainedShapes() iter.Seq2[[]int, string] {
-	return func(yield func([]int, string) bool) {
+// TrainedTensors yields the place and the original type of each trained tensor, in order.
+func (e *External) TrainedTensors() iter.Seq2[flat.Tensor, string] {
+	return func(yield func(flat.Tensor, string) bool) {
+		offset := 0
 		for _, t := range e.trained {
-			if !yield(t.Shape, cmp.Or(e.Types[t.Name], t.DType)) {
+			place := flat.Tensor{Name: t.Name, Shape: t.Shape, Offset: offset}
+			if !yield(place, cmp.Or(e.Types[t.Name], t.DType)) {
 				return
 			}
+			offset += place.Len()
 		}
 	}
 }

@@ -23,7 +23,12 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 		return nil, false
 	}
 	spec, err := s.specOf(d)
-	return spec, err == nil
+	if err != nil {
+		return nil, false
+	}
+	// One step for all tensors can ruin a model whose scales are unknown.
+	j, err := jobspec.Parse(spec, nil)
+	return spec, err != nil || !j.IsOwnModel() || j.Tiles(2)
 }
 
 // protectRunningStats adjusts the compression settings so that an external model's running

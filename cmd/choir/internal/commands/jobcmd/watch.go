@@ -250,7 +250,7 @@ func (r roundView) quantisationWarning() string {
 		return "warning: " + r.zeroedText()
 	case r.Cut >= clippedShareThreshold:
 		return fmt.Sprintf("warning: in round %d, quantisation clipped %.3g %% of the updates' "+
-			"coordinates; set a larger compression.range, or set compression: {codec: adaptive}",
+			"coordinates; set a larger compression.range",
 			r.Round, 100*r.Cut)
 	}
 	return ""
