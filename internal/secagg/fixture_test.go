@@ -13,8 +13,7 @@ var (
 	usual    = Terms{HideAmong: 2, Colluders: 1}
 	someWork = sha256.Sum256([]byte("round 1"))
 	small    = Layout{AES, []Section{{70, 13, true, false, false}, {0, 5, false, false, false},
-		{3, 64, true, false, false}, {9, 27, false, false, false},
-		{1100, 11, true, false, true}}}
+		{3, 64, true, false, false}, {9, 27, false, false, false}}}
 )
 
 func identity(i int) ed25519.PrivateKey {

@@ -251,7 +251,7 @@ func TestAFailedMaskLeavesNothingAndCannotBeRepeated(t *testing.T) {
 	r := newRound(t, 4, usual)
 	r.share(r.all()).open(r.all())
 	for i, bad := range []func(section int, dst []int64) error{
-		func(section int, dst []int64) error { return []error{3: stopped, 4: nil}[section] },
+		func(section int, dst []int64) error { return []error{3: stopped}[section] },
 		// needs 13 bits including the sign
 		func(_ int, dst []int64) error { dst[0] = 1 << 12; return nil },
 		func(_ int, dst []int64) error { dst[0] = -1; return nil }, // the last section is unsigned

@@ -13,7 +13,8 @@ import (
 func TestTheSumIsExactWhenNodesAreLostInEveryStep(t *testing.T) {
 	for _, cipher := range []Cipher{AES, ChaCha20} {
 		r := newRound(t, 10, usual) // t = 6
-		wide := []Section{{2*chunkLength + 5, 32, true, false, false}, {5, 33, true, false, false}}
+		wide := []Section{{2*chunkLength + 5, 32, true, false, false}, {5, 33, true, false, false},
+			{2*chunkLength + 3, 11, true, false, true}, {7, 60, true, false, true}}
 		r.layout = Layout{cipher, append(wide, small.Sections...)}
 		sharers := r.all().without(4)
 		survivors := sharers.without(0).without(7)

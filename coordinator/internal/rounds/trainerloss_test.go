@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/state"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -57,6 +58,11 @@ func (l *testLeader) evaluateAs(job, nodes string, e model.Evaluation) {
 	u := fedavg.Update{Weight: 1, Scalars: make([]int64, shape.Scalars)}
 	for _, n := range shape.Vectors {
 		u.Vectors = append(u.Vectors, slices.Repeat([]int32{1000 * int32(len(job))}, n))
+	}
+	if shape.Tiles != nil {
+		delta := slices.Repeat([]float32{0.001 * float32(len(job))}, shape.Tiles.Len())
+		u.Tiles, err = shape.Tiles.Round(0, tiles.Vector{Values: delta}, tiles.Rounding{})
+		l.must(err)
 	}
 	for range shape.Evaluations {
 		u.Evaluations = append(u.Evaluations, e)
