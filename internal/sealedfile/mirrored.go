@@ -136,6 +136,39 @@ func (f Mirrored) Write(plain []byte) error {
 	return f.writeSpare(plain)
 }
 
+// Overwrite is like Write, but takes half the syncs if the size stays the same. It then overwrites
+// the copies in place, one after the other. A crash can tear only one of them, which Read repairs.
+// No other process may read the file meanwhile.
+func (f Mirrored) Overwrite(plain []byte) error {
+	stored := plain
+	if f.Box != nil {
+		stored = f.Box.Seal(f.label(), plain)
+	}
+	first := f.readCopy(f.Path())
+	spare := f.readCopy(f.sparePath())
+	if !first.intact || !bytes.Equal(first.stored, spare.stored) || len(first.stored) != len(stored) {
+		return f.Write(plain)
+	}
+	if err := overwrite(f.Path(), stored); err != nil {
+		return err
+	}
+	if overwrite(f.sparePath(), stored) != nil {
+		return f.writeSpare(stored)
+	}
+	return nil
+}
+
+func overwrite(path string, stored []byte) error {
+	file, err := osfile.OpenFile(path, os.O_WRONLY)
+	if err != nil {
+		return err
+	}
+	if _, err = file.Write(stored); err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
+}
+
 // WriteJSON encodes v as JSON and calls Write.
 func (f Mirrored) WriteJSON(v any) error {
 	plain, err := json.Marshal(v)

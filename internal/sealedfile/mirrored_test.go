@@ -83,3 +83,29 @@ func TestSpareFollowsTheFile(t *testing.T) {
 	must(t, os.Remove(f.Path()))
 	wantContents(t, f, "two")
 }
+
+func TestOverwriteWorksInPlaceOnlyBesideAnIntactCopy(t *testing.T) {
+	f := written(t)
+	overwrite := func(contents string, wantInPlace bool) {
+		t.Helper()
+		// The link keeps the old file, so that a new one cannot get its inode.
+		old := filepath.Join(f.Dir, contents)
+		must(t, os.Link(f.Path(), old))
+		must(t, f.Overwrite([]byte(contents)))
+		before, _ := os.Stat(old)
+		after, _ := os.Stat(f.Path())
+		if os.SameFile(before, after) != wantInPlace {
+			t.Errorf("%s: want in place: %t", contents, wantInPlace)
+		}
+		if got := f.readCopy(f.sparePath()).plain; string(got) != contents {
+			t.Errorf("the spare holds %q, want %q", got, contents)
+		}
+		wantContents(t, f, contents)
+	}
+	overwrite("two", true)
+	overwrite("three", false)
+	must(t, os.Truncate(f.sparePath(), 5))
+	overwrite("seven", false)
+	must(t, f.RemoveSpare())
+	overwrite("eight", false)
+}

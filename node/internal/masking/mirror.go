@@ -23,7 +23,7 @@ func (r *Records) mirrored(path string) sealedfile.Mirrored {
 func (r *Records) saveMirrored(path string, body []byte) error {
 	r.mirrorMu.Lock()
 	defer r.mirrorMu.Unlock()
-	return r.mirrored(path).Write(body)
+	return r.mirrored(path).Overwrite(body)
 }
 
 // replaceable lists the files that the node can create again, and how.

@@ -136,16 +136,19 @@ func (j *Journal) add(s Sent) {
 	}
 }
 
-// write writes an entry to disk.
+// write writes an entry to disk. It does not sync the final outcome of a masked update: if that line
+// is lost, the node requests the outcome again; see Received.
 func (j *Journal) write(s Sent) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	old := j.index(s.Job, s.Round, s.Attempt, s.Update)
+	settles := old >= 0 && j.sent[old].Outcome == OutcomeReceived
 	j.add(s)
 	if j.lines++; j.lines > 4*maxSent || j.file == nil {
 		return j.rewrite()
 	}
 	_, err := j.file.Write(s.line())
-	if err == nil && !j.noSync {
+	if err == nil && !j.noSync && !settles {
 		err = j.file.Sync()
 	}
 	if err != nil {
