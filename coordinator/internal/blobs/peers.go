@@ -117,7 +117,7 @@ func (s *Store) PutQuorum(
 	id := blob.ID(body)
 	// Write a large blob to disk first and send it from there. Otherwise body would stay in memory
 	// until the slowest peer has received it.
-	if !SendsFromMemory(len(body)) {
+	if !MayShare(len(body)) {
 		if err := s.PutWithID(id, body); err != nil {
 			return id, nil, &LocalDiskError{err}
 		}
@@ -130,8 +130,9 @@ func (s *Store) PutQuorum(
 		})
 }
 
-// SendsFromMemory reports whether PutQuorum may still read a body of this size after it returns.
-func SendsFromMemory(size int) bool { return size <= cacheBytes }
+// MayShare reports whether the store may keep using the memory of a blob of this size, in its cache
+// or to send it to a slow peer. The memory of a larger blob always belongs to the caller.
+func MayShare(size int) bool { return size <= cacheBytes }
 
 // replicate is like PutQuorum for a blob that is already on the local disk.
 func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string, error) {

@@ -106,7 +106,7 @@ func (rs *Rounds) saveShadow(
 	next.Blob = id[:]
 	next.Difference = link[:]
 	if keeps {
-		if !next.Derived && blobs.SendsFromMemory(len(file)) {
+		if !next.Derived && blobs.MayShare(len(file)) {
 			file = slices.Clone(file) // a slow peer may still be receiving the original
 		}
 		rs.shadowFiles.keep(job, id, file)

@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 
+	"choir.example/coordinator/internal/blobs"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/state"
@@ -49,8 +50,16 @@ func (rs *Rounds) takeModel(
 	if last, ok := kept.(storedModel); ok && last.id == id {
 		return last.model, nil
 	}
-	if file := rs.modelFiles.take(p.spec.Name, id); file != nil {
-		return decodeModel(id, file)
+	file, err := rs.modelFile(ctx, p.spec.Name, id)
+	rs.modelFiles.byJob.Delete(p.spec.Name)
+	if err != nil {
+		return nil, abandonf("cannot load model %v: %v", id, err)
 	}
-	return rs.LoadModel(ctx, id)
+	isShared := blobs.MayShare(len(file))
+	m, err := decodeModel(id, file)
+	// An external model's parameters are a view of its file, which downloads may be reading.
+	if err == nil && m.External != nil && isShared {
+		m.Params = append(memory.Make[float32](len(m.Params))[:0], m.Params...)
+	}
+	return m, err
 }

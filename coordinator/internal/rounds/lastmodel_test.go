@@ -1,11 +1,14 @@
 package rounds
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/state"
 	"choir.example/model"
@@ -56,6 +59,32 @@ func TestOnlyGrowingModelsAreKept(t *testing.T) {
 			l.must(err)
 			if got := taken == stored; got != want {
 				t.Errorf("%s: kept is %t, want %t", name, got, want)
+			}
+		}
+	})
+}
+
+// The step overwrites the parameters of the model that it takes. The earlier model must stay intact
+// for downloads, and because it may be released.
+func TestTakenModelSharesNoMemoryWithTheStore(t *testing.T) {
+	withOpenRound(t, func(t *testing.T, l *testLeader, _ *state.Round) {
+		p, err := l.ParsedJob(l.job())
+		l.must(err)
+		parts, err := safetensors.Parts(nil,
+			[]safetensors.Tensor{{Name: "w", DType: "F32", Shape: []int{2}, Body: make([]byte, 8)}})
+		l.must(err)
+		path := filepath.Join(t.TempDir(), "start.safetensors")
+		l.must(os.WriteFile(path, slices.Concat(parts...), 0o600))
+		stored, err := model.Architecture{Model: path}.ReadExternal(model.Head{}, []int{1}, 2, nil)
+		l.must(err)
+		id, err := l.storeAndKeep(t.Context(), p, stored)
+		l.must(err)
+		for _, source := range []string{"kept file", "blob store"} {
+			taken, err := l.takeModel(t.Context(), p, id)
+			l.must(err)
+			taken.Params[0] = 7
+			if got := l.params(id); got[0] != 0 {
+				t.Fatalf("changing the model from the %s changed the stored one to %v", source, got)
 			}
 		}
 	})
