@@ -30,7 +30,7 @@ func (s *Store) PutQuorumFrom(
 	defer d.close()
 	if about > maxBufferedBytes {
 		d.spill()
-		about = blob.LeafBytes
+		about = maxBufferedBytes
 	}
 	d.pending = make([]byte, 0, about)
 	if err := write(d); err != nil || d.err != nil {
@@ -52,7 +52,7 @@ func (s *Store) PutQuorumFrom(
 }
 
 // blobWriter writes a blob incrementally. It buffers a small blob in memory, and writes a large
-// blob to disk one leaf (fixed-size block) at a time.
+// blob to disk in as many leaves (fixed-size blocks) at a time as fit in its buffer.
 type blobWriter struct {
 	store   *Store
 	pending []byte // bytes not yet written to the file
@@ -81,7 +81,7 @@ func (d *blobWriter) Write(b []byte) (int, error) {
 	if d.file == nil && d.size > maxBufferedBytes {
 		d.spill()
 		held := d.pending
-		d.pending = make([]byte, 0, blob.LeafBytes)
+		d.pending = make([]byte, 0, maxBufferedBytes)
 		d.add(held)
 	}
 	d.add(b)
@@ -96,15 +96,16 @@ func (d *blobWriter) add(b []byte) {
 		d.pending = append(d.pending, b...)
 		return
 	}
+	full := max(cap(d.pending)/blob.LeafBytes, 1) * blob.LeafBytes
 	for len(b) > 0 && d.err == nil {
-		n := min(len(b), blob.LeafBytes-len(d.pending))
-		if d.pending, b = append(d.pending, b[:n]...), b[n:]; len(d.pending) == blob.LeafBytes {
+		n := min(len(b), full-len(d.pending))
+		if d.pending, b = append(d.pending, b[:n]...), b[n:]; len(d.pending) == full {
 			d.flush()
 		}
 	}
 }
 
-// flush writes the buffered bytes to the file as the blob's next leaf (block).
+// flush writes the buffered bytes to the file as the blob's next leaves (blocks).
 func (d *blobWriter) flush() {
 	if len(d.pending) > 0 && d.err == nil {
 		d.leaves.Add(d.pending)

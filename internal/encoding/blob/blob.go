@@ -47,10 +47,11 @@ type Leaves struct {
 	sums   []byte
 }
 
-// Add hashes the next leaf. Every leaf except the last must be LeafBytes long.
-func (l *Leaves) Add(leaf []byte) {
-	sum := sha256.Sum256(leaf)
-	l.length, l.sums = l.length+uint64(len(leaf)), append(l.sums, sum[:]...)
+// Add hashes the next leaves. Every leaf except the blob's last must be LeafBytes long. Some
+// processors hash eight leaves almost as quickly as one.
+func (l *Leaves) Add(leaves []byte) {
+	l.length += uint64(len(leaves))
+	l.sums = appendSums(l.sums, leaves)
 }
 
 // ID returns the id of the blob formed by the leaves added so far.
