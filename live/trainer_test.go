@@ -153,7 +153,7 @@ import choir, errno, os, socket
 def train(model, rows, task):
     for attempt in (lambda: os.listdir("state/keys"), lambda: os.listdir("state/spool"),
                     lambda: socket.socket(socket.AF_UNIX).connect("state/node.sock"),
-                    lambda: os.listdir(os.path.dirname(task.model))):
+                    lambda: os.listdir("cache")):
         try:
             attempt()
             raise SystemExit("got in")

@@ -80,11 +80,12 @@ const (
 // ownership of the file. While the file can stay in memory, it is stored only every few rounds.
 // Coordinators rebuild it for a node that lacks the earlier versions, and after a change of leader.
 func (rs *Rounds) saveShadow(
-	ctx context.Context, job string, r *state.Round, file, difference []byte,
+	ctx context.Context, p *ParsedJob, r *state.Round, file, difference []byte,
 ) (*choirv1.Shadow, error) {
+	job := p.spec.Name
 	next := &choirv1.Shadow{Bytes: uint64(len(file)), DifferenceBytes: uint64(len(difference))}
 	last := rs.Replica.State().Jobs[job].Shadow
-	keeps := rs.Memory.canKeep(len(file))
+	keeps := rs.Memory.canKeep(p, len(file))
 	next.Derived = keeps && len(file) >= minDerivedBytes && protocol.DerivedShadows.In(r.Protocol) &&
 		len(last.SinceCheckpoint()) < maxDerivedShadows && last.CanDerive(r.Start(), next)
 	var id state.Digest

@@ -35,7 +35,7 @@ func (rs *Rounds) storeAndKeep(
 	case err != nil:
 	case decoded != nil:
 		rs.lastModels.Store(p.spec.Name, storedModel{id, decoded})
-	case rs.Memory.canKeep(len(file)):
+	case rs.Memory.canKeep(p, len(file)):
 		rs.modelFiles.keep(p.spec.Name, id, file)
 	}
 	return id, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
@@ -113,9 +114,13 @@ func (m *Memory) jobNeed(j *state.Job) memoryNeed {
 
 // canKeep reports whether each running job may keep its model and its shadow in memory between
 // rounds. `file` is the size of the model that is to be kept.
-func (m *Memory) canKeep(file int) bool {
+func (m *Memory) canKeep(p *ParsedJob, file int) bool {
 	if file < minDerivedBytes {
 		return true
+	}
+	// A built-in model is decoded into a copy, so keeping its files would raise the peak by two.
+	if file >= memory.LargeBytes && !p.Declared.Family.Has(capability.Trainer) {
+		return false
 	}
 	// A job needs at least four copies of its model, so twice that includes the two kept ones.
 	total := int64(baseMemory)

@@ -49,7 +49,7 @@ func (rs *Rounds) storeShadow(
 	if !ok {
 		return nil, nil
 	}
-	return rs.saveShadow(ctx, p.spec.Name, r, file, difference)
+	return rs.saveShadow(ctx, p, r, file, difference)
 }
 
 // storeEdits stores the exact difference between a round's starting model and its new model. `made`

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/internal/job/shadow"
+	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -53,7 +54,7 @@ func (f *follower) nextRound(requests string) {
 	f.t.Helper()
 	next := nodetest.Model(f.t, "m", uint64(len(f.ids)+1))
 	exact, _ := nodetest.Encode(f.t, next)
-	f.shelf.chain, _ = shadow.Advance(f.file, exact, next.Network)
+	f.shelf.chain, _ = shadow.Advance(f.file, exact, next.Network, nil)
 	f.fetch(requests)
 }
 
@@ -132,6 +133,16 @@ func TestModelLeavesMemoryWhenItIsNeeded(t *testing.T) {
 			if !f.isWritten() {
 				t.Error("a node without memory must write each model")
 			}
+		}
+	})
+}
+
+func TestLargeBuiltInModelIsNotKept(t *testing.T) {
+	withFollower(t, func(t *testing.T, f *follower) {
+		f.recordBase(&choirv1.Task{Key: &choirv1.RoundKey{Job: "job"}}, base{id: f.ids[0]},
+			make([]byte, memory.LargeBytes), nil)
+		if f.reserved != 0 {
+			t.Error("it is kept")
 		}
 	})
 }

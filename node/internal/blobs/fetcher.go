@@ -7,9 +7,11 @@ import (
 	"errors"
 	"log/slog"
 
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -127,13 +129,18 @@ func (f *Fetcher) fetchCached(
 	if m := f.Cache.resident.of(t.Key.GetJob()); isBase && m != nil && bytes.Equal(m.id, id) {
 		return f.unlessRecalled(id, m.file)
 	}
+	// An evaluation holds only one large model at a time.
+	if m := f.Cache.resident.get(); m != nil && len(t.Candidates) > 0 &&
+		len(m.file) >= memory.LargeBytes {
+		f.Cache.resident.drop(m)
+	}
 	body, from := f.Cache.Find(id)
 	var logged *base
 	if body == nil && isBase {
 		body, logged = f.fetchByDiffs(ctx, t)
 	}
 	if logged != nil {
-		f.recordBase(t, *logged, body)
+		f.recordBase(t, *logged, body, job)
 		return f.unlessRecalled(id, body)
 	}
 	if body == nil && len(id) == 32 {
@@ -173,7 +180,7 @@ func (f *Fetcher) fetchCached(
 		if job != nil {
 			b.frozen = uint64(shadow.FrozenBytes(body, job.Network))
 		}
-		f.recordBase(t, b, body)
+		f.recordBase(t, b, body, job)
 	}
 	return f.unlessRecalled(id, body)
 }
@@ -188,9 +195,15 @@ func (f *Fetcher) unlessRecalled(id, body []byte) ([]byte, error) {
 }
 
 // recordBase makes a task's model the base of its job.
-func (f *Fetcher) recordBase(t *choirv1.Task, b base, file []byte) {
+func (f *Fetcher) recordBase(t *choirv1.Task, b base, file []byte, job *jobspec.Job) {
 	f.Cache.keptFor(t).Write(baseFile, 0, b.encode())
-	f.Cache.resident.keep(&residentModel{job: t.Key.GetJob(), base: b, file: file}, f.Reserve)
+	reserve := f.Reserve
+	// A built-in model is decoded into a copy, so keeping its file would raise the peak by a model.
+	isExternal := job != nil && job.Declared.Family.Has(capability.Trainer)
+	if len(file) >= memory.LargeBytes && !isExternal {
+		reserve = nil
+	}
+	f.Cache.resident.keep(&residentModel{job: t.Key.GetJob(), base: b, file: file}, reserve)
 }
 
 // fetchByDiffs builds a task's model by applying diffs to the job's base. The file is nil if the
