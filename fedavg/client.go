@@ -86,6 +86,9 @@ type Work struct {
 	Examples int            // for DP-SGD, a noisy example count that replaces the exact count
 
 	Trainer Trainer // trains an external model; used instead of X and Y
+	// Direct means that the Trainer adds its delta to a sum itself, and passes no parameters back.
+	// The update then lacks its tiles; see Algorithm.AllowsDirect and Sum.AddDirect.
+	Direct bool
 	// Spend allows Client.Update to overwrite Work.Global, which saves one model-sized buffer.
 	//
 	// In one case, training then also overwrites Local.Global and Local.Params: when the model is

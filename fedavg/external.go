@@ -83,10 +83,10 @@ func (c *externalEngine) begin(w *Work) error {
 		return model.ErrExternal
 	}
 	needs := c.a.Strategy.Needs()
-	c.overwrites = w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
+	c.overwrites = w.Direct || w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
 	c.inPlace = c.overwrites && w.Tiles == nil
 	c.local.Params = w.Global
-	if !c.inPlace {
+	if !c.inPlace && !w.Direct {
 		c.local.Params = memory.Make[float32](c.a.Size())
 	}
 	c.quantised = [][]int32{raw.Ints(c.local.Params)}

@@ -99,6 +99,9 @@ const firstToRMS = 1.0 / 256
 
 // encodeTiles is Client.encode for a round with tiles. It leaves the global model unchanged.
 func (c *Client) encodeTiles(w *Work) ([][]byte, error) {
+	if w.Direct {
+		return [][]byte{}, nil
+	}
 	a := c.round
 	l := &c.local
 	vectors := []tiles.Vector{{Values: l.Params, Base: l.Global, Scale: func(from int) float64 {

@@ -230,7 +230,7 @@ func (t *trial) selectFinalModel(ctx context.Context) (err error) {
 			return err
 		}
 		if t.stop.Replaces(t.task(), best, chosen) {
-			chosen, t.lastModel, r.ModelDigest = best, v.Models.Best, paramsDigest(v.Models.Best)
+			chosen, t.lastModel, r.ModelDigest = best, v.Models.Best, t.digest(v.Models.Best)
 			if r.Final, err = t.evaluate(ctx, int(chosen.Round), t.lastModel); err != nil {
 				return err
 			}

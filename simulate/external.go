@@ -191,6 +191,10 @@ func (w *worker) update(
 			if w.assignment != nil {
 				work.Trainer = assignedSession{s, w}
 			}
+			if w.direct != nil {
+				work.Trainer = directSession{s, w}
+				work.Direct = true
+			}
 			u, err = w.client.Update(ctx, work)
 			state = s.Personal
 			return err

@@ -47,7 +47,7 @@ func (t *trial) evaluateInitial(ctx context.Context) error {
 			return err
 		}
 	}
-	p := Point{Digest: paramsDigest(params)}
+	p := Point{Digest: t.digest(params)}
 	t.recordPredictions()
 	t.finishDetails(&p)
 	t.recordMeasurement(&p, m)

@@ -27,6 +27,8 @@ import (
 	"strconv"
 	"time"
 
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/encoding/raw"
 	"choir.example/simulate/dataset"
 )
 
@@ -221,7 +223,7 @@ func (t *trial) emitModel() error {
 func (t *trial) timedResult() *Result {
 	r := t.result
 	if r.ModelDigest == "" && t.lastModel != nil {
-		r.ModelDigest = paramsDigest(t.lastModel)
+		r.ModelDigest = t.digest(t.lastModel)
 	}
 	r.Seconds = time.Since(t.start).Seconds()
 	if t.cfg.Start != nil {
@@ -261,7 +263,7 @@ func (t *trial) finishRound(
 	// saved. Hashing a large model can take longer than the round itself.
 	t.lastModel = params
 	if measured || t.cfg.Progress != nil || t.cfg.Keep != nil {
-		p.Digest = paramsDigest(params)
+		p.Digest = t.digest(params)
 	}
 	r := t.result
 	r.VirtualSeconds, r.BytesUp, r.BytesDown = p.Seconds, r.BytesUp+p.Sent, r.BytesDown+p.Received
@@ -316,6 +318,16 @@ func accuracyKey(a float64) string {
 		return two
 	}
 	return strconv.FormatFloat(a, 'f', -1, 64)
+}
+
+// digest identifies a model. SHA-256 alone can take longer than a round on a GPU, so a trainer's
+// large model is hashed as a blob, in many pieces at once.
+func (t *trial) digest(params []float32) string {
+	if t.trainers == nil || len(params) < 1<<20 {
+		return paramsDigest(params)
+	}
+	id := blob.ID(raw.Bytes(params))
+	return hex.EncodeToString(id[:])
 }
 
 // paramsDigest returns the hex SHA-256 digest of the parameters' little-endian encoding.

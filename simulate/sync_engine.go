@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,8 @@ type syncEngine struct {
 	clientStates *clientStates  // the strategy's state on each node
 	caches       []fedavg.Cache // each node's cached results from earlier rounds, by node index
 	strategy     *strategyState // an external strategy's state after the last round
+
+	total *tiles.Accumulator // memory for the direct sums of all rounds; nil before the first
 }
 
 func newSyncEngine(t *trial) (*syncEngine, error) {
@@ -127,6 +130,9 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	}
 	file, err := e.startFromShadow(m)
 	if err != nil {
+		return 0, err
+	}
+	if err := e.prepareDirectSum(m); err != nil {
 		return 0, err
 	}
 	next, err := m.run(ctx, t, e.workers, e.state)
@@ -177,6 +183,10 @@ type mathRound struct {
 	steps, nextSteps []int32     // adaptive quantisation step sizes for this round and the next
 	tiles            *tiles.Plan // nil if the updates lie on one grid
 	sizes            tiles.Sizes // the sizes of the tiles in a masked round's sums
+
+	// direct adds the updates' tiles to total. Both are nil if the updates are encoded.
+	direct *trainer.Sum
+	total  *tiles.Sum
 }
 
 // run trains all sampled nodes and aggregates their updates into the next model.
@@ -191,14 +201,21 @@ func (m *mathRound) run(
 	}
 	var training sync.WaitGroup
 	sums := make([]*fedavg.Sum, len(workers))
+	uncollected := make([]error, len(workers))
 	for i, w := range workers {
-		training.Go(func() { sums[i] = w.train(ctx, m) })
+		training.Go(func() {
+			sums[i] = w.train(ctx, m)
+			uncollected[i] = w.collect(ctx, m.number)
+		})
 	}
 	training.Wait()
 	for i, err := range m.errs {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m.sampled[i].name, err)
 		}
+	}
+	if err := cmp.Or(uncollected...); err != nil {
+		return nil, err
 	}
 	if t.strategy.replacesSum(m) {
 		return t.strategy.aggregate(ctx, m)
@@ -207,6 +224,9 @@ func (m *mathRound) run(
 		if err := sums[0].Merge(s); err != nil {
 			return nil, err
 		}
+	}
+	if m.direct != nil {
+		sums[0].Tiles = m.total
 	}
 	c := fedavg.Counted{Sum: sums[0], Fleet: len(t.parts), Seed: m.seed, Round: uint64(m.number)}
 	var err error
@@ -287,6 +307,10 @@ type worker struct {
 	// With an external strategy: the current node's assignment, and a buffer for its delta.
 	assignment *assignment
 	delta      []float32
+
+	// The round's direct sum, or nil, and the sizes of the last update's chunks.
+	direct     *trainer.Sum
+	chunkSizes []int
 }
 
 // train takes nodes from the round's shared queue and trains them until the queue is empty. It
@@ -297,6 +321,7 @@ type worker struct {
 // any number of workers.
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	w.sum = nil
+	w.direct = m.direct
 	if !w.trial.strategy.replacesSum(m) {
 		w.sum = fedavg.NewSum(w.trial.algorithm.InTiles(m.tiles).ShapeIn(uint64(m.number)))
 	}
@@ -319,11 +344,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			u, err = protect.Zeros(w.trial.algorithm.ShapeIn(uint64(m.number))), nil
 		}
 		if err == nil && !m.needsAllUpdates {
-			w.trial.sent.Add(int64(u.Bytes()))
-			err = w.trial.strategy.add(m, w, p, u)
-			if err == nil && w.sum != nil {
-				err = w.sum.AddWithin(u, w.client.Changed())
-			}
+			err = w.add(m, p, u)
 		}
 		if err != nil {
 			m.errs[i] = err
@@ -340,6 +361,20 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			m.updates[i] = fedavg.Named{Node: p.name, Update: u.Clone()}
 		}
 	}
+}
+
+// add counts an update's size, and adds the update to the worker's sum and the external strategy.
+func (w *worker) add(m *mathRound, p participant, u *fedavg.Update) error {
+	if w.direct != nil {
+		bytes, err := w.sum.AddDirect(u, w.chunkSizes)
+		w.trial.sent.Add(int64(bytes))
+		return err
+	}
+	w.trial.sent.Add(int64(u.Bytes()))
+	if err := w.trial.strategy.add(m, w, p, u); err != nil || w.sum == nil {
+		return err
+	}
+	return w.sum.AddWithin(u, w.client.Changed())
 }
 
 // loadExamples copies a node's examples into w.x and w.y, applying any distortion and poisoning. If

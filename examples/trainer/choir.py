@@ -163,6 +163,7 @@ class Task:
     deadline = math.inf  # seconds since 1970
     shift = None
     reset = False
+    summed, max_weight = (), 0  # the tensors that may go into a sum, and the greatest weight there
     texts = ()  # for each text column that keeps its texts: its name, and its place in the node's rows
     steps = 0  # set it unless torch.optim takes the steps, or there is one for each batch of each epoch
     corrected = False  # set it if the loop adds FedProx's term by itself
@@ -951,6 +952,7 @@ class _Tensors:
     """A model that is a dict: of numpy arrays, or without numpy of flat views of numbers."""
 
     state = b""  # what the node keeps for the job beside personal tensors
+    sum = None  # a DeviceSum of an experiment's updates
 
     def __init__(self, model):
         self.model = model
@@ -999,6 +1001,10 @@ class _Tensors:
         """Drops the views of the model's file, so that the node can reuse the file."""
         for name in self._loaded:
             self.model[name] = None
+
+    def store_in_sum(self, file: _File, start: _File, names: list[str], weight: int) -> bool:
+        """Adds the named tensors' update to self.sum and stores the others, if that is possible and quicker."""
+        return False
 
     def store(self, file, start):
         """Writes the trained model into its file. start has the values from before training."""
@@ -1124,11 +1130,31 @@ class _Torch(_Tensors):
             if name in file.frozen:
                 parameter.requires_grad_(False)
 
+    def store_in_sum(self, file: _File, start: _File, names: list[str], weight: int) -> bool:
+        tensors = self.tensors()
+        file.check(tensors)
+        device, *others = {tensors[name].device for name in names}
+        if others or not __package__ or not _has_room(device, len(file.memory)):
+            return False  # on a CPU, choir's own sum is quicker
+        if not self.sum or self.sum.names != names:  # they can change only between rounds
+            from ._device_sum import DeviceSum
+            self.sum = DeviceSum({name: file.heads[name]["shape"] for name in names}, device)
+        before = {name: start.near(name, device) for name in names}
+        pairs = ((_in_file_type(tensors[name], before[name]), before[name]) for name in names)
+        if device != self.sum.device or not self.sum.add(pairs, weight):
+            return False
+        self._write_tensors({name: tensors[name] for name in file.heads if name not in before}, file, start)
+        return True
+
     def store(self, file, start):
         tensors = self.tensors()
         file.check(tensors)
-        for name in file.heads:
-            file.torch(name).copy_(_in_file_type(tensors[name], start.near(name, tensors[name].device)))
+        self._write_tensors({name: tensors[name] for name in file.heads}, file, start)
+
+    @staticmethod
+    def _write_tensors(tensors: dict[str, object], file: _File, start: _File) -> None:
+        for name, tensor in tensors.items():
+            file.torch(name).copy_(_in_file_type(tensor, start.near(name, tensor.device)))
 
     def batch(self, values, count, task):
         import torch
@@ -1997,13 +2023,22 @@ def _train(adapter, file, rows, task):
         _check_steps(adapter, rows, task)
     if "state" in vars(task):  # otherwise the loop has not used it, and the stored bytes remain
         adapter.state = _encode_state(task.state)
-    adapter.store(file, task._origin)
     own = rows is None or isinstance(adapter, _Flower)
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
              "corrected": task.corrected, "local_steps": task.local_steps, **_metrics(task),
              "read_rounds": Task._rounds_read}
+    weight = min(reply["examples"] or task.rows or len(task._partition.get("indices", ())), task.max_weight)
+    if weight > 0 and adapter.store_in_sum(file, task._origin, task.summed, weight):
+        reply["summed_weight"] = weight
+    else:
+        adapter.store(file, task._origin)
     return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
+
+
+def _sum(adapter: _Tensors, file: _File, rows: None, task: Task) -> tuple[dict[str, object], bytes]:
+    exponents = adapter.sum.take(task.args["from"], task.args["count"], file._body)
+    return {}, array.array("f", exponents).tobytes()
 
 
 def _check_steps(adapter, rows, task):
@@ -2161,7 +2196,7 @@ def _print_stacks(error):
 
 
 _REQUESTS = {"train": _train, "evaluate": _evaluate, "predict": _predict, "score": _score,
-             "generate": _generate}
+             "generate": _generate, "sum": _sum}
 
 
 # The sooner a trainer is pinned, the less it has to repeat.

@@ -35,6 +35,7 @@ type process struct {
 	// shared is the model that the trainer keeps, and sharedFile is its file. Both may be nil.
 	shared     *SharedModel
 	sharedFile *modelFile
+	summed     int // number of updates in the trainer's sum
 
 	code      Code              // as reported in the handshake
 	kept      bool              // Program.Keep has saved that code

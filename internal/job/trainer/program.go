@@ -110,6 +110,8 @@ type Program struct {
 	// OnDisk keeps model files out of memory. It suits long sessions, such as those that serve.
 	OnDisk bool
 
+	summed int // number of updates that Collect must find in the trainer's sum
+
 	spare      spareFile
 	needsPaths atomic.Bool  // the trainer cannot receive descriptors
 	available  func() int64 // returns the machine's memory in bytes

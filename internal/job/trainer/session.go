@@ -281,6 +281,25 @@ func (s *Session) Train(
 	ctx context.Context, l fedavg.LocalConfig, take func(at int, params []float32),
 ) (steps, examples int, err error) {
 	q := s.request("train", s.examples(l.Seed).rows)
+	return s.train(ctx, q, l, func(*reply, int) error {
+		size := s.model.Network.Size()
+		buffer := make([]float32, min(size, 1<<16))
+		for at := 0; at < size; at += len(buffer) {
+			part := buffer[:min(len(buffer), size-at)]
+			if err := s.readTrained(at, part); err != nil {
+				return err
+			}
+			take(at, part)
+		}
+		return nil
+	})
+}
+
+// train completes and sends a training request. If the reply is valid, it calls the callback, which
+// may read the trained parameters.
+func (s *Session) train(
+	ctx context.Context, q *request, l fedavg.LocalConfig, use func(r *reply, examples int) error,
+) (steps, examples int, err error) {
 	q.Seed, q.Epochs, q.Batch = uint32(l.Seed), l.Epochs, cmp.Or(l.Batch, q.Rows, math.MaxInt32)
 	q.Rate, q.Mu, q.maxReplyBytes = l.Rate, l.Mu, maxPersonal
 	if l.Steps > 0 {
@@ -328,30 +347,32 @@ func (s *Session) Train(
 		if s.program.Trained != nil {
 			s.program.Trained(s.caller, s.Exact)
 		}
-		return s.readTrained(take)
+		if err := s.checkHeader(); err != nil {
+			return err
+		}
+		return use(r, examples)
 	})
 	return steps, examples, err
 }
 
-// readTrained reads the trained parameters in chunks and passes each chunk to the callback.
-func (s *Session) readTrained(take func(at int, params []float32)) error {
+// checkHeader returns an error unless the file still has its tensors in their places.
+func (s *Session) checkHeader() error {
 	header := make([]byte, len(s.header))
 	if _, err := s.file.ReadAt(header, 0); err != nil || !bytes.Equal(header, s.header) ||
 		s.file.isReplaced() {
 		return errors.New("the process replaced the model file or changed its header; it must modify " +
 			"the tensors in place and keep their names and shapes")
 	}
-	size := s.model.Network.Size()
-	buffer := make([]float32, min(size, 1<<16))
-	for at := 0; at < size; at += len(buffer) {
-		part := buffer[:min(len(buffer), size-at)]
-		if _, err := s.file.ReadAt(raw.Bytes(part), int64(len(header))+4*int64(at)); err != nil {
-			return fmt.Errorf("read the trained model: %w", err)
-		}
-		if err := s.model.External.CheckFinite(at, part); err != nil {
-			return &model.DivergedError{Where: err.Error()}
-		}
-		take(at, part)
+	return nil
+}
+
+// readTrained reads the trained parameters that start at the given index.
+func (s *Session) readTrained(at int, dst []float32) error {
+	if _, err := s.file.ReadAt(raw.Bytes(dst), int64(len(s.header))+4*int64(at)); err != nil {
+		return fmt.Errorf("read the trained model: %w", err)
+	}
+	if err := s.model.External.CheckFinite(at, dst); err != nil {
+		return &model.DivergedError{Where: err.Error()}
 	}
 	return nil
 }

@@ -64,11 +64,14 @@ type request struct {
 
 	LocalSteps int `json:"local_steps,omitempty"`
 
+	Summed    []string `json:"summed,omitempty"`
+	MaxWeight int64    `json:"max_weight,omitempty"`
+
 	generation.Options
 	// onText receives each piece of a generated text, and returns the answer to the trainer.
 	onText func(piece string) (answer []byte, err error)
 
-	Args any `json:"args,omitempty"` // arguments of a request to a strategy
+	Args any `json:"args,omitempty"` // arguments of sum, or of a request to a strategy
 
 	Bytes         int `json:"bytes"`
 	body          []byte
@@ -111,6 +114,8 @@ type reply struct {
 	// LocalSteps repeats the request's value if the trainer has followed it. Steps may still differ,
 	// for example with gradient accumulation.
 	LocalSteps int `json:"local_steps"`
+	// SummedWeight is the update's weight in the trainer's sum, or 0 if the file holds the update.
+	SummedWeight int64 `json:"summed_weight"`
 	// ReadRounds is true if training depends on the request's Rounds.
 	ReadRounds bool `json:"read_rounds"`
 	// Metrics should be a JSON object of numbers. Anything else is dropped without failing the
