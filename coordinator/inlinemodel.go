@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/job/capability"
 	"choir.example/internal/rpc"
 	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
@@ -29,6 +30,10 @@ func (c nodesService) inlineModel(
 		return nil
 	}
 	base, parts, size := c.blobsToReach(s, t, held)
+	if size > room && c.startsFromStatistics(s, t, size) {
+		parts = []state.Digest{state.Digest(t.Statistics)}
+		size = uint64(c.blobs.Size(parts[0]))
+	}
 	if size == 0 || size > room {
 		return nil
 	}
@@ -43,6 +48,17 @@ func (c nodesService) inlineModel(
 		e.Data = append(e.Data, body...)
 	}
 	return e
+}
+
+// startsFromStatistics reports whether nodes compute a task's model, which has `size` bytes, from
+// the job's seed and statistics. The statistics then take the model's place in the reply.
+func (c nodesService) startsFromStatistics(s *state.State, t *choirv1.Task, size uint64) bool {
+	if t.Key.Round != 1 || len(t.Statistics) == 0 || len(t.Job.StartModel) > 0 ||
+		size < rpc.MinDerivedBytes {
+		return false
+	}
+	p, err := c.rounds.ParsedJob(s.Jobs[t.Key.Job])
+	return err == nil && p.Adaptive && p.Declared.Family.Has(capability.Native|capability.Gradients)
 }
 
 // blobsToReach returns the blobs from which a node can build a task's model, and their total size

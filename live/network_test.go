@@ -166,8 +166,9 @@ func TestLineThatIsSlow(t *testing.T) {
 	tier.Network.Require(t)
 	t.Parallel()
 	const rows, trees = 1500, "architecture: {name: trees}\n"
+	const plain, masked = "privacy: {updates: plain}\n", "privacy: {updates: masked}\n"
 	for name, keys := range map[string]string{
-		"default": "", "trees": trees, "masked": trees + "privacy: {updates: masked}\n",
+		"default": "", "plain": plain, "trees": trees + plain, "masked trees": trees + masked,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, line := behindLine(t, rows)
@@ -175,7 +176,8 @@ func TestLineThatIsSlow(t *testing.T) {
 			s.generate("n3", 3, rows)
 			line.Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 1500 * time.Millisecond})
 			began := time.Now()
-			s.submitText("job", "schema: shop.yaml\n"+keys)
+			write(t, s.path("job.yaml"), "name: job\nschema: shop.yaml\n"+keys)
+			s.choir("job", "submit", "job.yaml")
 			s.watchJob("job")
 			s.n1Serves("job")
 			took, got := time.Since(began), line.Traffic()

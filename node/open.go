@@ -283,6 +283,7 @@ func (n *Node) connectWorker() {
 		Key: n.id.Key, Rand: n.deps.Rand, Log: n.deps.Log, Records: n.trainer.Records,
 		Ended: n.worker.SessionEnded, Step: n.observeStep, Masked: n.observeMasked,
 		Exchange: n.exchange, Committed: n.witness.Verify, Replacements: n.client.ListReplacements,
+		IsDistant: n.client.IsDistant,
 	})
 	n.worker.Sessions, n.trainer.Sessions, n.trainer.Fetch = n.sessions, n.sessions, fetcher.Fetch
 }

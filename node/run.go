@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/diskspace"
@@ -93,6 +94,9 @@ func (n *Node) participate(ctx context.Context) error {
 	return n.checkNotWiping()
 }
 
+// maskingWait is how long the node waits for an update to be masked before it polls again.
+const maskingWait = 50 * time.Millisecond
+
 // runTasks polls for tasks and runs them until ctx is cancelled. It returns the last finished
 // attempt of each job.
 func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ error) {
@@ -110,7 +114,7 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 		p := next
 		next, finished = nil, queries.Expire(finished, n.deps.Now())
 		if t := n.sessions.NextUpload(); t != nil {
-			n.work(ctx, t, finished)
+			_, next = n.work(ctx, t, finished)
 			n.sessions.Uploaded(t)
 			continue
 		}
@@ -145,9 +149,16 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 			if jobspec.IsQuery(reply.Task.Job) {
 				queries[reply.Task.Key.GetJob()] = n.deps.Now()
 			}
+			grouped := reply.Task.Grouped
 			release := n.sessions.Claim(reply.Task)
 			busy, next = n.work(ctx, reply.Task, finished)
 			release()
+			// With prepared keys, a small update is masked at once. That would cancel a poll.
+			if busy && grouped && !reply.Task.Grouped {
+				masking, cancel := context.WithTimeout(ctx, maskingWait)
+				n.sessions.AwaitUpload(masking)
+				cancel()
+			}
 		} else if !n.hasUnfinishedWork() && n.outbox.RetryDue() {
 			n.requestOutcomes(ctx)
 		}

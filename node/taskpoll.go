@@ -64,6 +64,7 @@ func (n *Node) workWhilePolling(
 	}
 	wg.Go(func() {
 		ok = n.worker.Do(task, t, sending)
+		n.sessions.Uploaded(t) // or the task's own masked update would count as pending below
 		done()
 		uploads.Wait()
 		if !ok || uploaded || n.outbox.HasUnacked || n.worker.HasPending() ||

@@ -280,6 +280,10 @@ const (
 	LeaderDecisions Feature = V8
 	// SurplusFromSeven stops keep_releases from keeping releases for nodes of version 6.
 	SurplusFromSeven Feature = V8
+	// DistantNodes saves a node with a long round trip two of a masked round's three exchanges. The
+	// leader publishes the next round's groups early, and the node may send its unmask reply with
+	// its update. If that attempt fails, the round is skipped.
+	DistantNodes Feature = V8
 	// RoundProtocols records for each round the protocol version that all of its nodes support.
 	RoundProtocols Feature = V8
 	// Tiles rounds, masks and sums updates tile by tile; see package tiles. All of a round's nodes

@@ -19,6 +19,9 @@ const (
 	// maximum number of cached task parts, and of cached models, that a node lists
 	MaxKnown       = 8
 	MaxInlineBytes = 64 << 10 // maximum size of a model sent inline in the response
+	// MinDerivedBytes is the minimum size of an initial model that a node computes from the job's
+	// seed and statistics. It downloads smaller ones.
+	MinDerivedBytes = 32 << 10
 )
 
 // Parts returns the parts of a task that a coordinator may omit. The parts share memory with t. To

@@ -58,7 +58,8 @@
 //  4. The node confirms only one set of survivors. The set has at least t members, contains
 //     only sharers, and includes the node.
 //  5. The node reveals shares only for that set, and only after t distinct survivors have
-//     signed it under the same view.
+//     signed it under the same view. If t is the group's size, no other set is possible, and the
+//     node need not wait for these signatures (Node.UnmaskEarly).
 //
 // # Security guarantees
 //

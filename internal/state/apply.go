@@ -128,6 +128,8 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.fixGroups(b.FixGroups)
 	case *choirv1.Command_FixSharers:
 		return t.fixSharers(b.FixSharers)
+	case *choirv1.Command_PrepareGroups:
+		return t.prepareGroups(b.PrepareGroups)
 	case *choirv1.Command_AcceptBatch:
 		return t.acceptBatch(b.AcceptBatch)
 	case *choirv1.Command_CutRound:

@@ -43,8 +43,8 @@ type Masks struct {
 	// Void is true if the round was abandoned after nodes may have unmasked its sum. The round's
 	// number must not be used again.
 	//
-	// The `Skipped` field is true if the round is void because the federation was restored from a
-	// backup. Before the restore, nodes had already unmasked a round with the same number.
+	// The `Skipped` field is true if the round is void because nodes had already helped to unmask a
+	// round with the same number; see Job.MaySkip.
 	Void, Skipped bool `json:",omitempty"`
 	// Partial is true if the attempt closed without a result; see Job.Subtotal.
 	Partial bool `json:",omitempty"`

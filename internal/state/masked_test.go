@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/protocol"
 	"choir.example/internal/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -214,6 +215,9 @@ func (f *fleet) open(available string) error {
 	}
 	c := &choirv1.OpenRound{Key: key, Kind: kind, Seed: f.index, Roster: f.before.Roster, Term: 1,
 		Available: state.Bitmap(present), TimeMs: 5000}
+	if protocol.RoundProtocols.In(f.before.Speaks()) {
+		c.NodeProtocol = f.before.Speaks()
+	}
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		c.Model = j.Model[:]

@@ -14,19 +14,48 @@ import (
 // records these keys. The next round can then skip its key exchange and start with the distribution
 // of secret shares.
 
-// noteAhead stores the public keys that nodes have announced in advance for the next masked round,
-// if the CutRound command contains any.
-func (r *Round) noteAhead(c *choirv1.CutRound) (err error) {
+// prepareGroups records the next round's keys before the round is cut, so that distant nodes can
+// send their secret shares during their uploads.
+func (t *transition) prepareGroups(c *choirv1.PrepareGroups) error {
+	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_INPUT)
+	if err != nil {
+		return err
+	}
+	return m.r.setAhead(c.Ahead)
+}
+
+// noteAhead stores the public keys that nodes have announced in advance for the next masked round.
+// If the CutRound command contains none, it discards those of prepareGroups.
+func (r *Round) noteAhead(c *choirv1.CutRound) error {
 	if len(c.Ahead) == 0 && c.AheadMs == 0 {
+		if r.Masks != nil {
+			r.Masks.Ahead = Digest{}
+		}
 		return nil
 	}
+	if err := r.setAhead(c.Ahead); err != nil {
+		return err
+	}
+	r.Masks.AheadAt = c.AheadMs
+	return nil
+}
+
+// setAhead stores the blob id of the next round's keys. It never replaces an id, because nodes use
+// their keys for only one group.
+func (r *Round) setAhead(blob []byte) error {
 	if r.Masks == nil || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
 		return fmt.Errorf("%w: only a masked training round can prepare keys for the next round",
 			ErrFormat)
 	}
-	r.Masks.AheadAt = c.AheadMs
-	r.Masks.Ahead, err = digest("ahead", c.Ahead)
-	return err
+	id, err := digest("ahead", blob)
+	if err != nil {
+		return err
+	}
+	if !r.Masks.Ahead.IsZero() && r.Masks.Ahead != id {
+		return fmt.Errorf("round %d has already prepared other groups: %w", r.Number, ErrStale)
+	}
+	r.Masks.Ahead = id
+	return nil
 }
 
 // Preparer checks whether an attempt may use masking keys that nodes announced in advance, during

@@ -404,6 +404,11 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.TrainingPoint.values":    protocol.LeaderDecisions,
 	"choir.v1.TrainingPoint.loss":      protocol.LeaderDecisions,
 
+	"choir.v1.Command.prepare_groups": protocol.DistantNodes,
+	"choir.v1.PrepareGroups.key":      protocol.DistantNodes,
+	"choir.v1.PrepareGroups.term":     protocol.DistantNodes,
+	"choir.v1.PrepareGroups.ahead":    protocol.DistantNodes,
+
 	"choir.v1.OpenRound.node_protocol": protocol.RoundProtocols,
 	"choir.v1.OpenRound.tiles":         protocol.Tiles,
 	"choir.v1.CloseRound.tiles":        protocol.Tiles,

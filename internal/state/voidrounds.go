@@ -3,10 +3,12 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/advice"
+	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/internal/tiles"
@@ -34,9 +36,9 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 		return fmt.Errorf("%w: the waits flag is allowed only for a job with fixed sets or encoders, "+
 			"or one that waits for its parties, and only before the round is charged",
 			ErrFormat)
-	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):
-		return fmt.Errorf("%w: the skip flag is allowed only for a masked round after a restore, and "+
-			"only before the round is charged",
+	case c.Skip && (!j.MaySkip(r) || charged):
+		return fmt.Errorf("%w: the skip flag is allowed only for a masked round after a restore or "+
+			"early unmask replies, and only before the round is charged",
 			ErrFormat)
 	case c.Wrapped && (r.Masks == nil || !charged):
 		return fmt.Errorf("%w: the wrapped flag (the sum overflowed) is allowed only for a masked "+
@@ -44,6 +46,32 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 			ErrFormat)
 	}
 	return nil
+}
+
+// MaySkip reports whether nodes may have helped to unmask the round of attempt r, although the
+// state shows no charge for it. A restore may have lost the charge. Or a distant node may have sent
+// its unmask reply along with its update, in an earlier attempt that then failed.
+func (j *Job) MaySkip(r *Round) bool {
+	if r.Masks == nil {
+		return false
+	}
+	if j.Past > 0 {
+		return true
+	}
+	if r.Masks.Repeats || j.Declared().Privacy.Protects() {
+		return false
+	}
+	needsAll := func(g Group) bool { return g.Sharers != 0 && g.Threshold == g.Size }
+	for _, earlier := range slices.Backward(j.Rounds) {
+		if earlier.Number != r.Number {
+			break
+		}
+		if earlier.Attempt < r.Attempt && protocol.DistantNodes.In(earlier.NodeProtocol) &&
+			earlier.Masks != nil && slices.ContainsFunc(earlier.Masks.Groups, needsAll) {
+			return true
+		}
+	}
+	return false
 }
 
 // Outlasts reports whether a job can safely continue after abandoning a masked round whose sum may
@@ -78,7 +106,7 @@ func (t *transition) consumeRound(
 	r.Masks.Void, r.Masks.Skipped, r.Masks.Wrapped = true, c.Skip, c.Wrapped
 	// Void rounds count toward max_attempts, with these exceptions:
 	//
-	//   - The round was lost in a restore from backup.
+	//   - The round is skipped (see MaySkip).
 	//   - Devices went offline (c.Waits).
 	//   - The attempt was already exempt (see Job.Forgiven).
 	//   - The round used an adaptive quantisation grid (r.Steps), so its sum may have overflowed.

@@ -93,9 +93,9 @@ type RoundVoid struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	// Skipped is true if the round is void because the coordinators were restored from a backup. In
-	// that case, nodes had already unmasked the round's sum, but the backup has no record of this
-	// (the round's `Charged` record is missing).
+	// Skipped is true if nodes had already helped to unmask the round's sum, although the round has
+	// no `Charged` record. Either a restore from backup lost that record, or nodes sent their
+	// unmask replies along with their updates in an earlier attempt.
 	Skipped bool
 }
 

@@ -289,13 +289,20 @@ func (h *history) void(r *RoundVoid) error {
 	case r.Skipped == j.unmasked:
 		return a.errorf(r, "the void round's \"skipped\" flag is wrong; the flag must be set if and "+
 			"only if the round was not charged to the privacy budget")
-	case r.Skipped && h.restored == 0:
-		return a.errorf(r, "the round is marked as skipped, which is valid only after a restore, but "+
-			"there was no restore")
+	case r.Skipped && h.restored == 0 && !j.mayFollowEarlyReplies():
+		return a.errorf(r, "the round is marked as skipped, but there was no restore, and no earlier "+
+			"attempt in which nodes could have sent their unmask replies")
 	}
 	j.next, j.lastAttempt, j.unmasked, a.void = j.next+1, 0, false, true
 	j.mustFail = a.RoundKind != roundTraining || j.terms.Repeats
 	return nil
+}
+
+// mayFollowEarlyReplies reports whether the job's last attempt retried a round in which nodes may
+// send their unmask replies before the charge.
+func (j *jobHistory) mayFollowEarlyReplies() bool {
+	a := j.last
+	return a.Attempt > 1 && a.RoundKind == roundTraining && !j.terms.Repeats && !j.terms.Protects()
 }
 
 // mayRepeat reports whether a later run may recompute the sum of a void round. All of the following

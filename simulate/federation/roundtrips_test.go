@@ -84,8 +84,8 @@ func TestRoundTripsOfAPlainRound(t *testing.T) {
 				if trips > c.trips+.25 {
 					t.Errorf("want %v round trips", c.trips)
 				}
-				if last > 3.5 {
-					t.Error("want a round trip for the task, one for the first candidate, one for the rest")
+				if last > 2.5 {
+					t.Error("want a round trip for the task, and one for the candidates")
 				}
 				if name == "differences" && beside > 1200 {
 					t.Error("want at most 1,200 bytes beside the difference: no job, keys or chain")

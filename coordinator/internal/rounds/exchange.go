@@ -244,7 +244,7 @@ func (rs *Rounds) storeMessage(job string, r *state.Round, node string, l nodeMe
 func (rs *Rounds) verifyMessage(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (l nodeMessage, err error) {
-	u, l := rs.setupOf(s, req.Key.Job, r), nodeMessage{message: req.Message}
+	u, l := rs.setupOf(s, req.Key.Job, r), nodeMessage{message: req.Message, distant: req.Distant}
 	var wrong error
 	switch req.Step {
 	case stepKeys:

@@ -32,6 +32,8 @@ type nodeMessage struct {
 	// `keys` holds the public keys that the node has announced. In the protocol's "keys" step, they
 	// are for this round. In its "input" step, they are for the next round.
 	keys *secagg.Announcement
+	// distant is true if the node asks for its next group early; see prepareForDistantNodes.
+	distant bool
 	// probe is true if the message is a test of whether the node computes its masks correctly; see
 	// probe.go.
 	probe bool

@@ -248,7 +248,9 @@ func (m maskedAggregation) completeGroups(
 // awaitInput waits for the sharers' masked updates.
 func (m maskedAggregation) awaitInput(ctx context.Context, r *state.Round) error {
 	m.explainZeros(ctx, r)
+	stopPreparing := m.prepareForDistantNodes(ctx, r)
 	end, err := m.gatherGroups(ctx, r, m.requiredReplies(r), 0)
+	stopPreparing()
 	if err != nil {
 		return err
 	}
@@ -426,13 +428,13 @@ func firstNames(nodes []string) string {
 }
 
 // checkUnused checks whether an invited node reports that it has already helped to unmask this
-// round. This can happen after the federation was restored from a backup that lacks the round's
-// result. checkUnused then returns an error that makes the job skip the round. Repeating the round
-// without that node would be unsafe, because the difference between the two sums would reveal the
-// node's update.
+// round; see state.Job.MaySkip. checkUnused then returns an error that makes the job skip the
+// round. Repeating the round without that node would be unsafe, because the difference between the
+// two sums would reveal the node's update.
 func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
-	if j := s.Jobs[m.job]; j == nil || j.Past == 0 || m.declared.MayUnmaskAgain(m.initial.Kind) {
+	j := s.Jobs[m.job]
+	if j == nil || !j.MaySkip(m.initial) || m.declared.MayUnmaskAgain(m.initial.Kind) {
 		return nil
 	}
 	used := m.presence.Unmasked(ctx, s, attempt.Of(m.key()))
@@ -441,8 +443,11 @@ func (m maskedAggregation) checkUnused(ctx context.Context) error {
 		return nil
 	}
 	slices.Sort(used)
+	why := "it was already unmasked before the backup was restored"
+	if j.Past == 0 || m.initial.Attempt > j.Past+1 {
+		why = "nodes have already helped to unmask it"
+	}
 	return &uncountedError{skip: true, abandonError: abandonf(
-		"the round cannot be repeated, because it was already unmasked before the backup was restored "+
-			"(reported by %s)",
+		"the round cannot be repeated, because %s (reported by %s)", why,
 		firstNames(slices.Compact(used)))}
 }

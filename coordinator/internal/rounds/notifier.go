@@ -44,6 +44,7 @@ func ShouldNotify(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return a.Attempts() == b.Attempts() && isCollecting(a) == isCollecting(b) &&
 			maskedStep(a) == maskedStep(b) && failedGroups(a) == failedGroups(b) &&
+			hasNextGroups(a) == hasNextGroups(b) &&
 			(!isCollecting(a) || a.Active().Invited == b.Active().Invited)
 	}
 	// A new state shares its unchanged slices with the previous state, so comparing their lengths
@@ -59,6 +60,12 @@ func ShouldNotify(old, now *state.State) bool {
 func isCollecting(j *state.Job) bool {
 	r := j.Active()
 	return r != nil && r.Phase == state.PhaseOpen && !j.Ended()
+}
+
+// hasNextGroups reports whether a job's active round has prepared the next round's groups.
+func hasNextGroups(j *state.Job) bool {
+	r := j.Active()
+	return r != nil && r.Masks != nil && !r.Masks.Ahead.IsZero()
 }
 
 // maskedStep returns the current step of a job's active masked round, or STEP_UNSPECIFIED if there

@@ -3,10 +3,13 @@ package rounds
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/internal/secagg"
 	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
@@ -22,6 +25,9 @@ import (
 // leader forms the next round's groups, and commits them with the command that closes the current
 // round to updates (CutRound). Nodes then send their secret shares, in calls that stay open until
 // the next round starts.
+//
+// For a node with a long round trip, the leader commits the groups as soon as it has all keys
+// (PrepareGroups). The node's shares then follow its update without a pause.
 //
 // If the next round invites the same nodes, it reuses ("adopts") the prepared groups. It then
 // starts at the shares step, and the shares are already available. Otherwise it starts with fresh
@@ -99,30 +105,83 @@ func (m maskedAggregation) prepare(ctx context.Context, c *choirv1.CutRound) err
 	if m.setup.next().key == nil || len(r.Accepted) < len(r.Cohort) {
 		return nil
 	}
-	nodes := m.awaitNextKeys(ctx, r)
-	if nodes == nil {
-		return ctx.Err()
+	id := r.Masks.Ahead
+	if id.IsZero() {
+		waiting, cancel := context.WithTimeout(ctx, nextKeysTimeout)
+		defer cancel()
+		nodes := m.awaitNextKeys(waiting, r)
+		if nodes == nil {
+			return ctx.Err()
+		}
+		var err error
+		id, err = m.storeNextGroups(ctx, nodes)
+		if err != nil || id.IsZero() {
+			return err
+		}
 	}
-	k := m.formGroups(m.setup.next().work, nodes)
-	if len(k.leftOut) > 0 {
-		return nil
-	}
-	id, err := m.storeUncached(ctx, k.encode())
-	c.Ahead, c.AheadMs = id[:], m.Config.Now().UnixMilli()
-	return err
+	c.Ahead = id[:]
+	c.AheadMs = m.Config.Now().UnixMilli()
+	return nil
 }
 
-// awaitNextKeys returns the whole cohort's keys for the next round, or nil if they do not all
-// arrive in time.
+// prepareForDistantNodes commits the next round's groups as soon as all keys have arrived, if a
+// node with a long round trip asks for that. It works in the background until stop is called.
+func (m maskedAggregation) prepareForDistantNodes(
+	ctx context.Context, r *state.Round,
+) (stop func()) {
+	if m.setup.next().key == nil || !protocol.DistantNodes.In(r.Protocol) || !r.Masks.Ahead.IsZero() {
+		return func() {}
+	}
+	// stop ends only the wait for keys. It lets a commit finish, so that the cut sees its result.
+	waiting, cancel := context.WithCancel(ctx)
+	isDistant := func(node string) bool {
+		l, _ := m.mailbox.get(m.job, r, node)
+		return l.distant
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		nodes := m.awaitNextKeys(waiting, r)
+		if nodes == nil || !slices.ContainsFunc(r.Cohort, isDistant) {
+			return
+		}
+		id, err := m.storeNextGroups(ctx, nodes)
+		if err == nil && !id.IsZero() {
+			c := &choirv1.PrepareGroups{Key: m.key(), Term: r.Term, Ahead: id[:]}
+			err = m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_PrepareGroups{PrepareGroups: c}})
+		}
+		if err != nil { // the cut tries again
+			m.Config.Log.Debug("cannot prepare the next round's groups", "job", m.job, "error", err)
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// storeNextGroups forms the next round's groups, and returns the id of their blob. The id is zero
+// if a node fits in no group.
+func (m maskedAggregation) storeNextGroups(
+	ctx context.Context, nodes []*secagg.Announcement,
+) (state.Digest, error) {
+	k := m.formGroups(m.setup.next().work, nodes)
+	if len(k.leftOut) > 0 {
+		return state.Digest{}, nil
+	}
+	return m.storeUncached(ctx, k.encode())
+}
+
+// awaitNextKeys returns the whole cohort's keys for the next round, or nil if ctx ends before they
+// have all arrived.
 func (m maskedAggregation) awaitNextKeys(
 	ctx context.Context, r *state.Round,
 ) []*secagg.Announcement {
-	ctx, cancel := context.WithTimeout(ctx, nextKeysTimeout)
-	defer cancel()
-	for {
+	nodes := make([]*secagg.Announcement, 0, len(r.Cohort))
+	for len(nodes) < len(r.Cohort) {
 		mail := m.mailbox.notifier.Changed()
-		if nodes := m.announcedKeys(r, func(string) bool { return false }); len(nodes) == len(r.Cohort) {
-			return nodes
+		if l, ok := m.mailbox.get(m.job, r, r.Cohort[len(nodes)]); ok {
+			nodes = append(nodes, l.keys)
+			continue
 		}
 		select {
 		case <-mail:
@@ -130,6 +189,7 @@ func (m maskedAggregation) awaitNextKeys(
 			return nil
 		}
 	}
+	return nodes
 }
 
 func (plainAggregation) prepare(context.Context, *choirv1.CutRound) error { return nil }
@@ -205,7 +265,9 @@ func (rs *Rounds) replyAhead(
 	case whyUncounted(r, node) != "" || j.Current() != r:
 		return over, nil
 	case r.Phase == state.PhaseOpen && rs.Next(s, j.Name, r) != nil:
-		return nil, nil
+		if r.Masks.Ahead.IsZero() || req.Step == stepShares {
+			return nil, nil
+		}
 	// No groups were prepared for the next round, or they have expired. The limit here is twice
 	// adoptionWindow, because the groups' timestamp comes from the leader's clock, which may differ
 	// from this coordinator's.

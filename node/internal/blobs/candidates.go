@@ -18,10 +18,9 @@ import (
 // compared with the download time.
 const smallCandidateBytes = 1 << 20
 
-// prefetchCandidates downloads the model variants (candidates) of an evaluation task to disk. It
-// skips the first variant, which the caller already has. The downloads run concurrently, so
-// together they cost a single network round trip. The Fetch method later reads the files from disk
-// and downloads whatever is missing.
+// prefetchCandidates downloads the model variants (candidates) of an evaluation task to disk. The
+// downloads run concurrently, so together they cost a single network round trip. The Fetch method
+// later reads the files from disk and downloads whatever is missing.
 func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *jobspec.Job) {
 	var (
 		wg          sync.WaitGroup
@@ -29,14 +28,10 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 		done, total uint64
 	)
 	disk := f.Cache.Transfers(taskTransfers)
-	// Report that the download of the first model variant has finished, before reporting the
-	// progress of the remaining ones.
-	f.Progress.Computing()
 	f.Progress.Downloading(0, 0)
 	for i, id := range t.Candidates[:min(len(t.Candidates), fedavg.MaxParts)] {
 		same := func(other []byte) bool { return bytes.Equal(other, id) }
-		if i == 0 || slices.ContainsFunc(t.Candidates[:i], same) || isDerived(t, i, job) ||
-			f.has(t, id) {
+		if slices.ContainsFunc(t.Candidates[:i], same) || isDerived(t, i, job) || f.has(t, id) {
 			continue
 		}
 		p := &transport.Prefetch{ID: id, Disk: disk, MaxSize: smallCandidateBytes,
@@ -52,6 +47,7 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 		wg.Go(func() { _ = f.Client.Prefetch(ctx, p) })
 	}
 	wg.Wait()
+	f.Progress.Computing()
 }
 
 // has reports whether prefetching a blob can be skipped. This is normally because the blob is

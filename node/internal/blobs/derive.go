@@ -9,16 +9,12 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/rpc"
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-// minDerivedBytes is the minimum size of an initial model that the node computes itself. Smaller
-// models are downloaded, because computing a model needs an extra request for the column
-// statistics.
-const minDerivedBytes = 32 << 10
 
 // derive tries to avoid a download by computing a model in the same way as the coordinator did. It
 // handles a job's initial model and int8 variants, but only for jobs that use the adaptive codec.
@@ -50,7 +46,7 @@ func (f *Fetcher) derive(ctx context.Context, t *choirv1.Task, id []byte, job *j
 // it is small.
 func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.Job) *model.Model {
 	size := 4 * int64(job.Network.Size())
-	if t.Key.GetRound() != 1 || len(t.Job.StartModel) > 0 || size < minDerivedBytes ||
+	if t.Key.GetRound() != 1 || len(t.Job.StartModel) > 0 || size < rpc.MinDerivedBytes ||
 		!job.Declared.Family.Has(capability.Native|capability.Gradients) || f.CheckSize(size) != nil {
 		return nil
 	}

@@ -150,6 +150,11 @@ func (f *Fetcher) fetchCached(
 		body = f.derive(ctx, t, id, job)
 	}
 	if body == nil {
+		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) && f.Client.IsHighLatency() &&
+			4*int64(job.Network.Size()) <= smallCandidateBytes &&
+			len(f.Cache.FrozenTensors(t.Key.GetJob())) == 0 {
+			f.prefetchCandidates(ctx, t, job)
+		}
 		d := f.downloadForTask(id)
 		if isModel || len(t.Candidates) > 0 {
 			d.Tail = f.Cache.FrozenTensors(t.Key.GetJob())
@@ -159,11 +164,6 @@ func (f *Fetcher) fetchCached(
 		}
 		if d.IsOnDisk() {
 			from = d.Disk
-		}
-		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) &&
-			len(body) <= smallCandidateBytes &&
-			len(f.Cache.FrozenTensors(t.Key.GetJob())) == 0 && f.Client.IsHighLatency() {
-			f.prefetchCandidates(ctx, t, job)
 		}
 	}
 	to := f.Cache.keptFor(t)

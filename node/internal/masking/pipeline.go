@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
+	"sync"
 	"time"
 
 	"choir.example/internal/job/jobspec"
@@ -15,7 +15,7 @@ import (
 )
 
 // setupTTL is how long a key exchange that was prepared for a future round (see nextSetup) waits
-// for that round's task. The time counts from the coordinators' latest response. If no task
+// for that round's task. The time counts from the arrival of the peers' shares. If no task
 // arrives, the secrets are erased.
 const setupTTL = 10 * time.Minute
 
@@ -29,6 +29,8 @@ type nextSetup struct {
 	// node signs the digest together with its public keys.
 	work [32]byte
 	end  context.CancelFunc
+	// announcing is closed when the node starts to send its keys, or has failed to create them.
+	announcing chan struct{}
 	// ready passes the result of the key exchange to the session that uses it. It is unbuffered, so
 	// only one goroutine owns the secrets at a time.
 	ready chan groupState
@@ -60,18 +62,19 @@ type announcement struct {
 }
 
 // prepareNext starts the key exchange for the job's next round in the background, if the current
-// task announces that round.
-func (all *Sessions) prepareNext(w *Work) {
+// task announces that round. Otherwise it returns nil.
+func (all *Sessions) prepareNext(w *Work) *nextSetup {
 	t := w.Task
 	if t.Next.GetJob() != t.Key.Job || t.Next.Round != t.Key.Round+1 || w.Withheld ||
 		!all.isStable(w) {
-		return
+		return nil
 	}
 	c := all.config(w)
 	c.Work, c.Ahead = jobspec.PreparedKeysDigest(t, t.Next), true
 	a := &nextSetup{key: t.Next, work: c.Work, validates: w.Validates, ready: make(chan groupState),
-		done: make(chan struct{})}
+		announcing: make(chan struct{}), done: make(chan struct{})}
 	all.spawnSetup(a, func(ctx context.Context) error { return all.runSetup(ctx, a, t.Key, c) })
+	return a
 }
 
 // startSetup registers the key exchange `a` for a job's next round, and cancels any earlier
@@ -141,17 +144,15 @@ func (all *Sessions) drop(a *nextSetup) {
 func (all *Sessions) runSetup(
 	ctx context.Context, a *nextSetup, during *choirv1.RoundKey, c secagg.Config,
 ) error {
-	// This timer cancels the key exchange if no task uses it within setupTTL. The coordinators may
-	// not respond for hours while the current round is running. The timer therefore starts with an
-	// infinite delay, and is reset to setupTTL after each response.
-	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) })
-	defer expiry.Stop()
 	step := choirv1.Step_STEP_KEYS
+	announce := sync.OnceFunc(func() { close(a.announcing) })
+	defer announce()
 	j, err := all.join(c, func(message []byte) (*choirv1.ExchangeReply, error) {
+		announce()
 		reply, err := all.deps.Exchange(ctx,
 			&choirv1.ExchangeRequest{Key: during, Step: step, Message: message, Ahead: true,
-				Validates: a.validates && step == choirv1.Step_STEP_KEYS})
-		expiry.Reset(setupTTL)
+				Validates: a.validates && step == choirv1.Step_STEP_KEYS,
+				Distant:   step == choirv1.Step_STEP_KEYS && all.deps.IsDistant()})
 		switch step++; {
 		case err != nil:
 			return nil, err
@@ -173,6 +174,9 @@ func (all *Sessions) runSetup(
 	if err != nil {
 		return err
 	}
+	// The time limit starts only now, because either reply can take as long as the current round.
+	expiry := time.AfterFunc(setupTTL, func() { all.drop(a) })
+	defer expiry.Stop()
 	select {
 	case a.ready <- j:
 		return nil

@@ -92,6 +92,7 @@ type session struct {
 	// setup is the key exchange that was performed in advance for this round. It is nil if the
 	// session must exchange keys itself.
 	setup *nextSetup
+	next  *nextSetup // the key exchange that this session started for the next round, if any
 
 	// The following fields are written with all.mu held.
 	step             choirv1.Step
@@ -99,6 +100,10 @@ type session struct {
 	share            float64
 	held             int64
 }
+
+// keysHeadStart lets the next round's keys leave a distant node before its update fills the
+// connection.
+const keysHeadStart = 5 * time.Millisecond
 
 // run performs all protocol steps of a round.
 func (s *session) run(ctx context.Context, w *Work) error {
@@ -112,20 +117,39 @@ func (s *session) run(ctx context.Context, w *Work) error {
 	if err != nil {
 		return err
 	}
+	if s.next != nil && s.all.deps.IsDistant() {
+		<-s.next.announcing
+		// The upload is queued even if ctx ends, because its payload is already saved.
+		_ = pause.For(ctx, keysHeadStart)
+	}
 	upload := proto.CloneOf(w.Task)
 	upload.Grouped = true
 	s.all.AddUpload(upload)
-	question, err := s.send(ctx, nil)
+	if s.repliesEarly(w, node.Group()) {
+		err = s.replyEarly(ctx, node, w)
+	} else {
+		err = s.replyOnRequest(ctx, node, w)
+	}
 	if err != nil {
 		return err
 	}
-	if err := s.prepare(node, w, question); err != nil {
-		return err
-	}
-	if err := s.confirm(ctx); err != nil {
-		return err
-	}
 	return s.probe(ctx, node, w.Bytes)
+}
+
+// replyOnRequest waits for the set of survivors, and helps to unmask their sum. The result is that
+// of session.confirm.
+func (s *session) replyOnRequest(ctx context.Context, node *secagg.Node, w *Work) error {
+	survivors, err := s.send(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if len(survivors) != 8 {
+		return &Refusal{fmt.Errorf("the set of survivors has %d bytes; expected 8", len(survivors))}
+	}
+	if err := s.prepare(node, w, secagg.Set(binary.BigEndian.Uint64(survivors))); err != nil {
+		return err
+	}
+	return s.confirm(ctx)
 }
 
 func (all *Sessions) config(w *Work) secagg.Config {
@@ -167,7 +191,7 @@ func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 			return j.node, err
 		}
 	}
-	s.all.prepareNext(w)
+	s.next = s.all.prepareNext(w)
 	err = w.Mask(j.node, j.sharers, s.ownSet(j, w))
 	s.masked = err == nil
 	return j.node, cmp.Or(err, ctx.Err())
@@ -219,11 +243,8 @@ func (all *Sessions) join(
 
 // prepare computes and saves the secret shares that the node will reveal to unmask the sum of the
 // given survivors' updates. The node's other secrets are erased.
-func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
-	if len(survivors) != 8 {
-		return &Refusal{fmt.Errorf("the set of survivors has %d bytes; expected 8", len(survivors))}
-	}
-	p, err := node.Confirm(secagg.Set(binary.BigEndian.Uint64(survivors)))
+func (s *session) prepare(node *secagg.Node, w *Work, survivors secagg.Set) error {
+	p, err := node.Confirm(survivors)
 	if err != nil {
 		return &Refusal{fmt.Errorf("the node rejects the set of survivors: %w", err)}
 	}
@@ -279,16 +300,26 @@ func (s *session) confirmOnce(ctx context.Context) error {
 	if err != nil {
 		return &Refusal{fmt.Errorf("the node refuses to unmask: %w", err)}
 	}
-	sealed, err := seal.SealTo(shares, s.reply.to)
-	clear(shares)
+	sealed, err := s.release(shares)
 	if err != nil {
-		return err
-	}
-	if err := s.all.deps.Records.markUnmasked(s.reply); err != nil {
 		return err
 	}
 	_, err = s.send(ctx, sealed)
 	return err
+}
+
+// release records the round as unmasked, and returns the secret shares encrypted to the
+// coordinators. It erases its argument.
+func (s *session) release(shares []byte) ([]byte, error) {
+	sealed, err := seal.SealTo(shares, s.reply.to)
+	clear(shares)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.all.deps.Records.markUnmasked(s.reply); err != nil {
+		return nil, err
+	}
+	return sealed, nil
 }
 
 // errCounted ends a session whose update was included in the round's sum.

@@ -43,6 +43,8 @@ type Deps struct {
 	// Exchange sends the node's message for one protocol step to the coordinators and returns their
 	// reply. It resends the message until the round is over or has moved to another step.
 	Exchange func(context.Context, *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error)
+	// IsDistant reports whether round trips to the coordinators are long enough to slow a job down.
+	IsDistant func() bool
 	// Committed verifies a proof that a record is in the audit log, and returns the record. It
 	// fails unless a majority of the coordinators have signed a log that contains the record.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)

@@ -40,6 +40,9 @@ const (
 	// If the round-trip time is at least highRoundTrip, the node does extra work to save round
 	// trips. For example, it polls for its next task during an upload.
 	highRoundTrip = 20 * time.Millisecond
+	// From distantRoundTrip on, the node also shortens the protocol of a masked round, which has a
+	// cost if the round fails.
+	distantRoundTrip = 500 * time.Millisecond
 	// A coordinator may embed a small model in the reply that carries a task. The node cannot
 	// report progress while it receives that reply. It therefore accepts only a model that can be
 	// downloaded within inlineTime. A model of up to minInlineBytes is always accepted.
@@ -62,6 +65,7 @@ type netPath struct {
 	measured  bool
 	roundTrip time.Duration
 	record    time.Duration // time to send one TLS record
+	longTrips int           // consecutive measurements of at least distantRoundTrip
 	// `busy` is how long a coordinator under load may take to respond, according to the latest
 	// report from a coordinator.
 	busy time.Duration
@@ -80,6 +84,10 @@ func (l *netPath) recordRoundTrip(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.measured, l.roundTrip = true, min(max(d, l.roundTrip/2), maxRoundTrip)
+	l.longTrips++
+	if d < distantRoundTrip {
+		l.longTrips = 0
+	}
 }
 
 // recordUpload records how long it took to upload the given number of bytes.
@@ -114,6 +122,14 @@ func (l *netPath) maxInlineBytes() uint32 {
 func (c *Client) IsHighLatency() bool {
 	roundTrip, _ := c.path.state()
 	return roundTrip >= highRoundTrip
+}
+
+// IsDistant reports whether round trips take at least distantRoundTrip (500 ms). One slow response
+// is not enough, because a machine may just have been busy.
+func (c *Client) IsDistant() bool {
+	c.path.mu.Lock()
+	defer c.path.mu.Unlock()
+	return c.path.longTrips >= 2
 }
 
 // recordBusy records how long a coordinator under load has said that it may take to respond.

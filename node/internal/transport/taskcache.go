@@ -90,7 +90,11 @@ func (c *Client) completeTask(reply *choirv1.PollReply) error {
 	}
 	c.inlined.Store(nil)
 	if e := reply.Enclosure; len(e.GetData()) > 0 {
-		c.inlined.Store(&inlineModel{reply.Task.Model, e.Base, e.Data})
+		id := reply.Task.Model
+		if reply.Task.Key.GetRound() == 1 && HasID(e.Data, reply.Task.Statistics) {
+			id = reply.Task.Statistics // from which the node computes the first model
+		}
+		c.inlined.Store(&inlineModel{id, e.Base, e.Data})
 	}
 	return c.tasks.complete(reply)
 }

@@ -18,6 +18,9 @@ const (
 	// connection has become slower in the meantime.
 	maxInherited    = 56 << 10
 	maxInheritedAge = time.Minute
+	// maxGuessedTrip limits the round-trip time that enlarges the first window. A longer one
+	// probably comes from queues.
+	maxGuessedTrip = 2 * time.Second
 )
 
 // window is the congestion window of an upload. It limits the unacknowledged bytes to roughly what
@@ -41,8 +44,10 @@ type window struct {
 func (l *netPath) takeWindow() (w window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Even a slow connection holds this much while the first acknowledgement is on its way.
+	w.inherited = uint64(min(l.roundTrip, maxGuessedTrip) * initialWindow / time.Second)
 	if time.Since(l.lastWindowAt) < maxInheritedAge {
-		w.inherited = l.lastWindow
+		w.inherited = max(w.inherited, l.lastWindow)
 	}
 	l.lastWindow = 0
 	return w

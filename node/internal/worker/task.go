@@ -24,7 +24,7 @@ var ErrRoundOver = errors.New("the round ended before this node finished")
 // Do runs a task and reports whether it succeeded. Afterwards it asks the coordinators about
 // earlier updates that have no receipt or refusal yet.
 //
-// The optional callback `sending` lets the caller send the next poll together with an unmasked
+// The optional callback `sending` lets the caller send the next poll together with the
 // update. Just before the upload, Do passes the callback a poll request that treats the update as
 // already accepted. Do skips the callback if the next poll must report declined tasks or unsuitable
 // jobs.
@@ -112,7 +112,7 @@ func (w *Worker) perform(
 	}
 	defer memory.Release(len(payload))
 	progress := w.Progress.tracker(choirv1.Stage_STAGE_UPLOADING)
-	if sending != nil && !t.Grouped && len(w.declined)+len(w.unfitJobs)+len(w.unconfirmed) == 0 {
+	if sending != nil && len(w.declined)+len(w.unfitJobs)+len(w.unconfirmed) == 0 {
 		left := &choirv1.PollRequest{}
 		w.AddToPoll(left)
 		progress(0, 0)

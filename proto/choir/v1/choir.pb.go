@@ -4259,7 +4259,10 @@ type ExchangeRequest struct {
 	WaitMs  uint64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the coordinator may wait before replying; at most 30,000
 	Ahead   bool   `protobuf:"varint,10,opt,name=ahead,proto3" json:"ahead,omitempty"`                // true if the keys or shares are for the following attempt, named in Task.next
 	// In STEP_KEYS of a job with fixed sets, true if the node has evaluations to contribute to a set.
-	Validates     bool `protobuf:"varint,11,opt,name=validates,proto3" json:"validates,omitempty"`
+	Validates bool `protobuf:"varint,11,opt,name=validates,proto3" json:"validates,omitempty"`
+	// With keys that are sent ahead: true if the node has a long round trip, and so asks for its next
+	// group before the current round is cut.
+	Distant       bool `protobuf:"varint,12,opt,name=distant,proto3" json:"distant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4332,6 +4335,13 @@ func (x *ExchangeRequest) GetAhead() bool {
 func (x *ExchangeRequest) GetValidates() bool {
 	if x != nil {
 		return x.Validates
+	}
+	return false
+}
+
+func (x *ExchangeRequest) GetDistant() bool {
+	if x != nil {
+		return x.Distant
 	}
 	return false
 }
@@ -13741,6 +13751,7 @@ type Command struct {
 	//	*Command_SignRoster
 	//	*Command_FixGroups
 	//	*Command_FixSharers
+	//	*Command_PrepareGroups
 	//	*Command_GiveOrder
 	//	*Command_ConfirmOrders
 	//	*Command_WithdrawNode
@@ -14130,6 +14141,15 @@ func (x *Command) GetFixSharers() *FixSharers {
 	return nil
 }
 
+func (x *Command) GetPrepareGroups() *PrepareGroups {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PrepareGroups); ok {
+			return x.PrepareGroups
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetGiveOrder() *GiveOrder {
 	if x != nil {
 		if x, ok := x.Body.(*Command_GiveOrder); ok {
@@ -14380,6 +14400,10 @@ type Command_FixSharers struct {
 	FixSharers *FixSharers `protobuf:"bytes,47,opt,name=fix_sharers,json=fixSharers,proto3,oneof"`
 }
 
+type Command_PrepareGroups struct {
+	PrepareGroups *PrepareGroups `protobuf:"bytes,340,opt,name=prepare_groups,json=prepareGroups,proto3,oneof"`
+}
+
 type Command_GiveOrder struct {
 	GiveOrder *GiveOrder `protobuf:"bytes,55,opt,name=give_order,json=giveOrder,proto3,oneof"`
 }
@@ -14487,6 +14511,8 @@ func (*Command_SignRoster) isCommand_Body() {}
 func (*Command_FixGroups) isCommand_Body() {}
 
 func (*Command_FixSharers) isCommand_Body() {}
+
+func (*Command_PrepareGroups) isCommand_Body() {}
 
 func (*Command_GiveOrder) isCommand_Body() {}
 
@@ -16331,6 +16357,68 @@ func (x *Accepted) GetWeight() int64 {
 	return 0
 }
 
+// PrepareGroups publishes the next round's groups while a masked round still collects updates. The
+// next round may use them only if CutRound names them too.
+type PrepareGroups struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Ahead         []byte                 `protobuf:"bytes,3,opt,name=ahead,proto3" json:"ahead,omitempty"` // see CutRound.ahead
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareGroups) Reset() {
+	*x = PrepareGroups{}
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareGroups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareGroups) ProtoMessage() {}
+
+func (x *PrepareGroups) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareGroups.ProtoReflect.Descriptor instead.
+func (*PrepareGroups) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+}
+
+func (x *PrepareGroups) GetKey() *RoundKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *PrepareGroups) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *PrepareGroups) GetAhead() []byte {
+	if x != nil {
+		return x.Ahead
+	}
+	return nil
+}
+
 type CutRound struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -16344,7 +16432,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16356,7 +16444,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16369,7 +16457,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -16413,7 +16501,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16425,7 +16513,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16438,7 +16526,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -16517,7 +16605,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16529,7 +16617,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16542,7 +16630,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -16694,7 +16782,7 @@ type TrainingDecision struct {
 
 func (x *TrainingDecision) Reset() {
 	*x = TrainingDecision{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16706,7 +16794,7 @@ func (x *TrainingDecision) String() string {
 func (*TrainingDecision) ProtoMessage() {}
 
 func (x *TrainingDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16719,7 +16807,7 @@ func (x *TrainingDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrainingDecision.ProtoReflect.Descriptor instead.
 func (*TrainingDecision) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *TrainingDecision) GetBest() bool {
@@ -16771,7 +16859,7 @@ type TrainingPoint struct {
 
 func (x *TrainingPoint) Reset() {
 	*x = TrainingPoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16783,7 +16871,7 @@ func (x *TrainingPoint) String() string {
 func (*TrainingPoint) ProtoMessage() {}
 
 func (x *TrainingPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16796,7 +16884,7 @@ func (x *TrainingPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrainingPoint.ProtoReflect.Descriptor instead.
 func (*TrainingPoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *TrainingPoint) GetNodes() int64 {
@@ -16854,7 +16942,7 @@ type Estimate struct {
 
 func (x *Estimate) Reset() {
 	*x = Estimate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16866,7 +16954,7 @@ func (x *Estimate) String() string {
 func (*Estimate) ProtoMessage() {}
 
 func (x *Estimate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16879,7 +16967,7 @@ func (x *Estimate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Estimate.ProtoReflect.Descriptor instead.
 func (*Estimate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *Estimate) GetNodes() uint64 {
@@ -16961,7 +17049,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16973,7 +17061,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16986,7 +17074,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -17035,8 +17123,8 @@ type AbandonRound struct {
 	// True if members of fixed groups were missing, or if nodes are still preparing the job's
 	// encoder. The attempt then does not count towards max_attempts.
 	Waits bool `protobuf:"varint,5,opt,name=waits,proto3" json:"waits,omitempty"`
-	// True if nodes had already unmasked this round before a restore. The job then continues with the
-	// next round.
+	// True if nodes had already helped to unmask this round, before a restore or with early unmask
+	// replies. The job then continues with the next round.
 	Skip    bool `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"`
 	Wrapped bool `protobuf:"varint,7,opt,name=wrapped,proto3" json:"wrapped,omitempty"` // true if a group's sum overflowed its modulus
 	// The leader's clock. If a recurring job's run fails, the wait for the next run starts at this
@@ -17049,7 +17137,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17061,7 +17149,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17074,7 +17162,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -17161,7 +17249,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17173,7 +17261,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17186,7 +17274,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -17274,7 +17362,7 @@ type GateDecision struct {
 
 func (x *GateDecision) Reset() {
 	*x = GateDecision{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17286,7 +17374,7 @@ func (x *GateDecision) String() string {
 func (*GateDecision) ProtoMessage() {}
 
 func (x *GateDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17299,7 +17387,7 @@ func (x *GateDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateDecision.ProtoReflect.Descriptor instead.
 func (*GateDecision) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *GateDecision) GetNewest() uint64 {
@@ -17343,7 +17431,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17355,7 +17443,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17368,7 +17456,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -17415,7 +17503,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17427,7 +17515,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17440,7 +17528,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -17459,7 +17547,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17471,7 +17559,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17484,7 +17572,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -17504,7 +17592,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17516,7 +17604,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17529,7 +17617,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -17555,7 +17643,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17567,7 +17655,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17580,7 +17668,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -17600,7 +17688,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17612,7 +17700,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17625,7 +17713,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -17645,7 +17733,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17657,7 +17745,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17670,7 +17758,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -17702,7 +17790,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17714,7 +17802,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17727,7 +17815,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -17794,7 +17882,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17806,7 +17894,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17819,7 +17907,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -17869,7 +17957,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17881,7 +17969,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17894,7 +17982,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -17923,7 +18011,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17935,7 +18023,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17948,7 +18036,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -17997,7 +18085,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18009,7 +18097,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18022,7 +18110,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -18123,7 +18211,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18135,7 +18223,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18148,7 +18236,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -18198,7 +18286,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18210,7 +18298,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18223,7 +18311,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -18261,7 +18349,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18273,7 +18361,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18286,7 +18374,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *EndJob) GetJob() string {
@@ -18352,7 +18440,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18364,7 +18452,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18377,7 +18465,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -18434,7 +18522,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18446,7 +18534,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18459,7 +18547,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -18494,7 +18582,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18506,7 +18594,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18519,7 +18607,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -18548,7 +18636,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18560,7 +18648,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18573,7 +18661,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -18611,7 +18699,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18623,7 +18711,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18636,7 +18724,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -18679,7 +18767,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18691,7 +18779,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18704,7 +18792,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -18735,7 +18823,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18747,7 +18835,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18760,7 +18848,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -18805,7 +18893,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18817,7 +18905,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18830,7 +18918,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RollBack) GetModel() string {
@@ -18881,7 +18969,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18893,7 +18981,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18906,7 +18994,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -18948,7 +19036,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18960,7 +19048,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18973,7 +19061,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -19001,7 +19089,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19013,7 +19101,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19026,7 +19114,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -19050,7 +19138,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19062,7 +19150,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19075,7 +19163,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -19106,7 +19194,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19118,7 +19206,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19131,7 +19219,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -19166,7 +19254,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19178,7 +19266,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19191,7 +19279,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -19219,7 +19307,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19231,7 +19319,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19244,7 +19332,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -19269,7 +19357,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19281,7 +19369,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19294,7 +19382,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 type ListOrdersRequest struct {
@@ -19307,7 +19395,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19319,7 +19407,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19332,7 +19420,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -19360,7 +19448,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19372,7 +19460,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19385,7 +19473,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -19421,7 +19509,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19433,7 +19521,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19446,7 +19534,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *MovedNode) GetName() string {
@@ -19484,7 +19572,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19496,7 +19584,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19509,7 +19597,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -19562,7 +19650,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19574,7 +19662,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19587,7 +19675,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -19653,7 +19741,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19665,7 +19753,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19678,7 +19766,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -19722,7 +19810,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19734,7 +19822,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19747,7 +19835,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -19784,7 +19872,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19796,7 +19884,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19809,7 +19897,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -19857,7 +19945,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19869,7 +19957,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19882,7 +19970,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -19908,7 +19996,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19920,7 +20008,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19933,7 +20021,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -19955,7 +20043,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19967,7 +20055,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19980,7 +20068,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -20000,7 +20088,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20012,7 +20100,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20025,7 +20113,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -20051,7 +20139,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20063,7 +20151,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20076,7 +20164,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -20119,7 +20207,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20131,7 +20219,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20144,7 +20232,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -20180,7 +20268,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20192,7 +20280,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20205,7 +20293,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -20279,7 +20367,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20291,7 +20379,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20304,7 +20392,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -20383,7 +20471,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20395,7 +20483,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20408,7 +20496,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -20458,7 +20546,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20470,7 +20558,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20483,7 +20571,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -20520,7 +20608,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20532,7 +20620,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20545,7 +20633,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -20589,7 +20677,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20601,7 +20689,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20614,7 +20702,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -20655,7 +20743,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20667,7 +20755,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20680,7 +20768,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *OddNode) GetNode() string {
@@ -20719,7 +20807,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20731,7 +20819,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20744,7 +20832,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -20821,7 +20909,7 @@ type AlertCode struct {
 
 func (x *AlertCode) Reset() {
 	*x = AlertCode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20833,7 +20921,7 @@ func (x *AlertCode) String() string {
 func (*AlertCode) ProtoMessage() {}
 
 func (x *AlertCode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20846,7 +20934,7 @@ func (x *AlertCode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertCode.ProtoReflect.Descriptor instead.
 func (*AlertCode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *AlertCode) GetCode() string {
@@ -20874,7 +20962,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20886,7 +20974,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20899,7 +20987,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -20928,7 +21016,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20940,7 +21028,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20953,7 +21041,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -20989,7 +21077,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21001,7 +21089,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21014,7 +21102,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -21056,7 +21144,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21068,7 +21156,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21081,7 +21169,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -21171,7 +21259,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21183,7 +21271,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21196,7 +21284,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -21321,7 +21409,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21333,7 +21421,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21346,7 +21434,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -21400,7 +21488,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21412,7 +21500,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[262]
+	mi := &file_choir_v1_choir_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21425,7 +21513,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -21471,7 +21559,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21483,7 +21571,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[263]
+	mi := &file_choir_v1_choir_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21496,7 +21584,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{263}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
 }
 
 type Overview struct {
@@ -21520,7 +21608,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21532,7 +21620,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[264]
+	mi := &file_choir_v1_choir_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21545,7 +21633,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{264}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *Overview) GetCluster() string {
@@ -21642,7 +21730,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21654,7 +21742,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[265]
+	mi := &file_choir_v1_choir_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21667,7 +21755,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{265}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -21694,7 +21782,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[266]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21706,7 +21794,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[266]
+	mi := &file_choir_v1_choir_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21719,7 +21807,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{266}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -21816,7 +21904,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[267]
+	mi := &file_choir_v1_choir_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21828,7 +21916,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[267]
+	mi := &file_choir_v1_choir_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21841,7 +21929,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{267}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -22010,7 +22098,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[268]
+	mi := &file_choir_v1_choir_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22022,7 +22110,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[268]
+	mi := &file_choir_v1_choir_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22035,7 +22123,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{268}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -22077,7 +22165,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[269]
+	mi := &file_choir_v1_choir_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22089,7 +22177,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[269]
+	mi := &file_choir_v1_choir_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22102,7 +22190,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{269}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -22145,7 +22233,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[270]
+	mi := &file_choir_v1_choir_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22157,7 +22245,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[270]
+	mi := &file_choir_v1_choir_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22170,7 +22258,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{270}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *Concern) GetKind() string {
@@ -22585,7 +22673,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x11cancelled_aliases\x18\x03 \x03(\v2-.choir.v1.LabelStatuses.CancelledAliasesEntryR\x10cancelledAliases\x1aC\n" +
 	"\x15CancelledAliasesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -22593,7 +22681,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\await_ms\x18\x04 \x01(\x04R\x06waitMs\x12\x14\n" +
 	"\x05ahead\x18\n" +
 	" \x01(\bR\x05ahead\x12\x1c\n" +
-	"\tvalidates\x18\v \x01(\bR\tvalidates\"\xa6\x01\n" +
+	"\tvalidates\x18\v \x01(\bR\tvalidates\x12\x18\n" +
+	"\adistant\x18\f \x01(\bR\adistant\"\xa6\x01\n" +
 	"\rExchangeReply\x12\"\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x1a\n" +
 	"\bquestion\x18\x02 \x01(\fR\bquestion\x12\x12\n" +
@@ -23427,7 +23516,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xca\x16\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\x8d\x17\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -23476,7 +23565,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"fix_groups\x18. \x01(\v2\x13.choir.v1.FixGroupsH\x00R\tfixGroups\x127\n" +
 	"\vfix_sharers\x18/ \x01(\v2\x14.choir.v1.FixSharersH\x00R\n" +
-	"fixSharers\x124\n" +
+	"fixSharers\x12A\n" +
+	"\x0eprepare_groups\x18\xd4\x02 \x01(\v2\x17.choir.v1.PrepareGroupsH\x00R\rprepareGroups\x124\n" +
 	"\n" +
 	"give_order\x187 \x01(\v2\x13.choir.v1.GiveOrderH\x00R\tgiveOrder\x12@\n" +
 	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12=\n" +
@@ -23649,7 +23739,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bAccepted\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06update\x18\x02 \x01(\fR\x06update\x12\x16\n" +
-	"\x06weight\x18\x03 \x01(\x03R\x06weight\"u\n" +
+	"\x06weight\x18\x03 \x01(\x03R\x06weight\"_\n" +
+	"\rPrepareGroups\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05ahead\x18\x03 \x01(\fR\x05ahead\"u\n" +
 	"\bCutRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
@@ -24279,7 +24373,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 279)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 280)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -24476,93 +24570,94 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*FixSharers)(nil),                // 192: choir.v1.FixSharers
 	(*AcceptBatch)(nil),               // 193: choir.v1.AcceptBatch
 	(*Accepted)(nil),                  // 194: choir.v1.Accepted
-	(*CutRound)(nil),                  // 195: choir.v1.CutRound
-	(*Charge)(nil),                    // 196: choir.v1.Charge
-	(*CloseRound)(nil),                // 197: choir.v1.CloseRound
-	(*TrainingDecision)(nil),          // 198: choir.v1.TrainingDecision
-	(*TrainingPoint)(nil),             // 199: choir.v1.TrainingPoint
-	(*Estimate)(nil),                  // 200: choir.v1.Estimate
-	(*Shadow)(nil),                    // 201: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 202: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 203: choir.v1.PublishRelease
-	(*GateDecision)(nil),              // 204: choir.v1.GateDecision
-	(*RecordIncident)(nil),            // 205: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 206: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 207: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 208: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 209: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 210: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 211: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 212: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 213: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 214: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 215: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 216: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 217: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 218: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 219: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 220: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 221: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 222: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 223: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 224: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 225: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 226: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 227: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 228: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 229: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 230: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 231: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 232: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 233: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 234: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 235: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 236: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 237: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 238: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 239: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 240: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 241: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 242: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 243: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 244: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 245: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 246: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 247: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 248: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 249: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 250: choir.v1.RunPlan
-	(*Review)(nil),                    // 251: choir.v1.Review
-	(*ModelReview)(nil),               // 252: choir.v1.ModelReview
-	(*Moments)(nil),                   // 253: choir.v1.Moments
-	(*ColumnReview)(nil),              // 254: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 255: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 256: choir.v1.OddNode
-	(*Condition)(nil),                 // 257: choir.v1.Condition
-	(*AlertCode)(nil),                 // 258: choir.v1.AlertCode
-	(*ShareableColumns)(nil),          // 259: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 260: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 261: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 262: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 263: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 264: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 265: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 266: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 267: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 268: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 269: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 270: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 271: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 272: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 273: choir.v1.Concern
-	nil,                               // 274: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 275: choir.v1.LabelStatuses.CancelledAliasesEntry
-	nil,                               // 276: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 277: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 278: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 279: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 280: choir.v1.OrderStatus.SkippedEntry
-	nil,                               // 281: choir.v1.SyncOrdersReply.RepeatedAsEntry
+	(*PrepareGroups)(nil),             // 195: choir.v1.PrepareGroups
+	(*CutRound)(nil),                  // 196: choir.v1.CutRound
+	(*Charge)(nil),                    // 197: choir.v1.Charge
+	(*CloseRound)(nil),                // 198: choir.v1.CloseRound
+	(*TrainingDecision)(nil),          // 199: choir.v1.TrainingDecision
+	(*TrainingPoint)(nil),             // 200: choir.v1.TrainingPoint
+	(*Estimate)(nil),                  // 201: choir.v1.Estimate
+	(*Shadow)(nil),                    // 202: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 203: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 204: choir.v1.PublishRelease
+	(*GateDecision)(nil),              // 205: choir.v1.GateDecision
+	(*RecordIncident)(nil),            // 206: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 207: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 208: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 209: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 210: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 211: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 212: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 213: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 214: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 215: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 216: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 217: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 218: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 219: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 220: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 221: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 222: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 223: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 224: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 225: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 226: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 227: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 228: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 229: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 230: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 231: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 232: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 233: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 234: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 235: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 236: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 237: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 238: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 239: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 240: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 241: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 242: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 243: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 244: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 245: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 246: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 247: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 248: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 249: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 250: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 251: choir.v1.RunPlan
+	(*Review)(nil),                    // 252: choir.v1.Review
+	(*ModelReview)(nil),               // 253: choir.v1.ModelReview
+	(*Moments)(nil),                   // 254: choir.v1.Moments
+	(*ColumnReview)(nil),              // 255: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 256: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 257: choir.v1.OddNode
+	(*Condition)(nil),                 // 258: choir.v1.Condition
+	(*AlertCode)(nil),                 // 259: choir.v1.AlertCode
+	(*ShareableColumns)(nil),          // 260: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 261: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 262: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 263: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 264: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 265: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 266: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 267: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 268: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 269: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 270: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 271: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 272: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 273: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 274: choir.v1.Concern
+	nil,                               // 275: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 276: choir.v1.LabelStatuses.CancelledAliasesEntry
+	nil,                               // 277: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 278: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 279: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 280: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 281: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 282: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	61,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -24575,7 +24670,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	176, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	274, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	275, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -24583,11 +24678,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	257, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	258, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	255, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	256, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -24599,8 +24694,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	54,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	52,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	54,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	241, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	259, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	242, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	260, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	48,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	47,  // 37: choir.v1.PollReply.mask_rules:type_name -> choir.v1.MaskRules
 	46,  // 38: choir.v1.PollReply.needed_code:type_name -> choir.v1.NeededCode
@@ -24612,10 +24707,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	34,  // 44: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	33,  // 45: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	35,  // 46: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	249, // 47: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	249, // 48: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	250, // 47: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	250, // 48: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	56,  // 49: choir.v1.Task.statuses:type_name -> choir.v1.LabelStatuses
-	275, // 50: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
+	276, // 50: choir.v1.LabelStatuses.cancelled_aliases:type_name -> choir.v1.LabelStatuses.CancelledAliasesEntry
 	35,  // 51: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 52: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 53: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -24637,8 +24732,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	33,  // 69: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	76,  // 70: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	103, // 71: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	249, // 72: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	249, // 73: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	250, // 72: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	250, // 73: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	82,  // 74: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	77,  // 75: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	77,  // 76: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -24659,11 +24754,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 91: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	87,  // 92: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	88,  // 93: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	276, // 94: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	277, // 94: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	95,  // 95: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	277, // 96: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	278, // 96: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	100, // 97: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	278, // 98: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	279, // 98: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	104, // 99: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	38,  // 100: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	102, // 101: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -24673,10 +24768,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	41,  // 105: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	111, // 106: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	118, // 107: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	221, // 108: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	222, // 108: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	119, // 109: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	221, // 110: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	221, // 111: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	222, // 110: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	222, // 111: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	144, // 112: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	139, // 113: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	72,  // 114: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -24692,9 +24787,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	165, // 124: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	78,  // 125: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	146, // 126: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	250, // 127: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	251, // 128: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	256, // 129: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	251, // 127: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	252, // 128: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	257, // 129: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	61,  // 130: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	61,  // 131: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
 	141, // 132: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
@@ -24727,7 +24822,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	164, // 159: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
 	163, // 160: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	161, // 161: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	261, // 162: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	262, // 162: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
 	44,  // 163: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
 	86,  // 164: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
 	41,  // 165: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
@@ -24744,263 +24839,265 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	182, // 176: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
 	186, // 177: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
 	193, // 178: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	195, // 179: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	196, // 180: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	197, // 181: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	202, // 182: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	203, // 183: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	205, // 184: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	219, // 185: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	206, // 186: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	207, // 187: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	211, // 188: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	212, // 189: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	213, // 190: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	214, // 191: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	216, // 192: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	220, // 193: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	222, // 194: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	224, // 195: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	231, // 196: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	225, // 197: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	226, // 198: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	196, // 179: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	197, // 180: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	198, // 181: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	203, // 182: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	204, // 183: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	206, // 184: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	220, // 185: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	207, // 186: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	208, // 187: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	212, // 188: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	213, // 189: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	214, // 190: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	215, // 191: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	217, // 192: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	221, // 193: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	223, // 194: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	225, // 195: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	232, // 196: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	226, // 197: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	227, // 198: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	174, // 199: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	227, // 200: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	228, // 201: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	229, // 202: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	230, // 203: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	228, // 200: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	229, // 201: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	230, // 202: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	231, // 203: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	22,  // 204: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	215, // 205: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	216, // 205: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	188, // 206: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
 	192, // 207: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	232, // 208: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	233, // 209: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	208, // 210: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	17,  // 211: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	180, // 212: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	181, // 213: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	223, // 214: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	187, // 215: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	171, // 216: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	173, // 217: choir.v1.Command.act:type_name -> choir.v1.Act
-	171, // 218: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	85,  // 219: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	172, // 220: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	176, // 221: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	34,  // 222: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	279, // 223: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	61,  // 224: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	185, // 225: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	248, // 226: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	184, // 227: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	83,  // 228: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	183, // 229: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
-	35,  // 230: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 231: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	188, // 232: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	35,  // 233: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	35,  // 234: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	190, // 235: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	189, // 236: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	35,  // 237: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	35,  // 238: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	194, // 239: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	35,  // 240: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	35,  // 241: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	35,  // 242: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	79,  // 243: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	201, // 244: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	191, // 245: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	251, // 246: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	200, // 247: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
-	198, // 248: choir.v1.CloseRound.decision:type_name -> choir.v1.TrainingDecision
-	199, // 249: choir.v1.TrainingDecision.point:type_name -> choir.v1.TrainingPoint
-	41,  // 250: choir.v1.TrainingDecision.cause:type_name -> choir.v1.Reason
-	80,  // 251: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
-	252, // 252: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
-	35,  // 253: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 254: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 255: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	78,  // 256: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	79,  // 257: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	204, // 258: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
-	41,  // 259: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
-	35,  // 260: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	248, // 261: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	250, // 262: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	217, // 263: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	183, // 264: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
-	83,  // 265: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
-	218, // 266: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 267: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	221, // 268: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	221, // 269: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	239, // 270: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	238, // 271: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	240, // 272: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	280, // 273: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 274: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	244, // 275: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	241, // 276: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	281, // 277: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
-	249, // 278: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	249, // 279: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	252, // 280: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	254, // 281: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	253, // 282: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	253, // 283: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	255, // 284: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	262, // 285: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	263, // 286: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	260, // 287: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	258, // 288: choir.v1.Condition.codes:type_name -> choir.v1.AlertCode
-	265, // 289: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	264, // 290: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	270, // 291: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	273, // 292: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	268, // 293: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	269, // 294: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	84,  // 295: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	84,  // 296: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	271, // 297: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	272, // 298: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	82,  // 299: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	84,  // 300: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	81,  // 301: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	84,  // 302: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 303: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 304: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 305: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 306: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 307: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	64,  // 308: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	67,  // 309: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	71,  // 310: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	74,  // 311: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	57,  // 312: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	91,  // 313: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	93,  // 314: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	96,  // 315: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	98,  // 316: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	105, // 317: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	107, // 318: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	109, // 319: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	112, // 320: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	116, // 321: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	120, // 322: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	122, // 323: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	124, // 324: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	114, // 325: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	126, // 326: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	128, // 327: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	137, // 328: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	139, // 329: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	143, // 330: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	143, // 331: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	74,  // 332: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	71,  // 333: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	150, // 334: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	153, // 335: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	130, // 336: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	132, // 337: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	245, // 338: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	136, // 339: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	135, // 340: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	134, // 341: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	72,  // 342: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	154, // 343: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	156, // 344: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	234, // 345: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	236, // 346: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	242, // 347: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 348: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 349: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 350: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 351: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	209, // 352: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 353: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	246, // 354: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 355: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 356: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 357: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	49,  // 358: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	158, // 359: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	72,  // 360: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	71,  // 361: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	160, // 362: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	166, // 363: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	168, // 364: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	59,  // 365: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	266, // 366: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 367: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 368: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 369: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 370: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 371: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	66,  // 372: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	68,  // 373: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	72,  // 374: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	75,  // 375: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	58,  // 376: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	92,  // 377: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	94,  // 378: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	97,  // 379: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	99,  // 380: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	106, // 381: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	108, // 382: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	110, // 383: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	113, // 384: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	117, // 385: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	121, // 386: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	123, // 387: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	125, // 388: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	115, // 389: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	127, // 390: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	129, // 391: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	138, // 392: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	140, // 393: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	144, // 394: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	144, // 395: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	75,  // 396: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	72,  // 397: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	151, // 398: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	72,  // 399: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	131, // 400: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	133, // 401: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	72,  // 402: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	75,  // 403: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	75,  // 404: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	140, // 405: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 406: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	155, // 407: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	157, // 408: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	235, // 409: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	237, // 410: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	243, // 411: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 412: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 413: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 414: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 415: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	210, // 416: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 417: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	247, // 418: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 419: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 420: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 421: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	50,  // 422: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	159, // 423: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	73,  // 424: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	72,  // 425: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	162, // 426: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	167, // 427: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	169, // 428: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	60,  // 429: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	267, // 430: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	367, // [367:431] is the sub-list for method output_type
-	303, // [303:367] is the sub-list for method input_type
-	303, // [303:303] is the sub-list for extension type_name
-	303, // [303:303] is the sub-list for extension extendee
-	0,   // [0:303] is the sub-list for field type_name
+	195, // 208: choir.v1.Command.prepare_groups:type_name -> choir.v1.PrepareGroups
+	233, // 209: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	234, // 210: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	209, // 211: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 212: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	180, // 213: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	181, // 214: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	224, // 215: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	187, // 216: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	171, // 217: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	173, // 218: choir.v1.Command.act:type_name -> choir.v1.Act
+	171, // 219: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	85,  // 220: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	172, // 221: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	176, // 222: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	34,  // 223: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	280, // 224: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	61,  // 225: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	185, // 226: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	249, // 227: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	184, // 228: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	83,  // 229: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	183, // 230: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
+	35,  // 231: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 232: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	188, // 233: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	35,  // 234: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	35,  // 235: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	190, // 236: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	189, // 237: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	35,  // 238: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	35,  // 239: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	194, // 240: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	35,  // 241: choir.v1.PrepareGroups.key:type_name -> choir.v1.RoundKey
+	35,  // 242: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	35,  // 243: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	35,  // 244: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	79,  // 245: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	202, // 246: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	191, // 247: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	252, // 248: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	201, // 249: choir.v1.CloseRound.estimates:type_name -> choir.v1.Estimate
+	199, // 250: choir.v1.CloseRound.decision:type_name -> choir.v1.TrainingDecision
+	200, // 251: choir.v1.TrainingDecision.point:type_name -> choir.v1.TrainingPoint
+	41,  // 252: choir.v1.TrainingDecision.cause:type_name -> choir.v1.Reason
+	80,  // 253: choir.v1.Estimate.baseline:type_name -> choir.v1.BaselineMetrics
+	253, // 254: choir.v1.Estimate.comparison:type_name -> choir.v1.ModelReview
+	35,  // 255: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 256: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 257: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	78,  // 258: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	79,  // 259: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	205, // 260: choir.v1.PublishRelease.gate:type_name -> choir.v1.GateDecision
+	41,  // 261: choir.v1.GateDecision.cause:type_name -> choir.v1.Reason
+	35,  // 262: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	249, // 263: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	251, // 264: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	218, // 265: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	183, // 266: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	83,  // 267: choir.v1.ControlJob.backtest:type_name -> choir.v1.Backtest
+	219, // 268: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 269: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	222, // 270: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	222, // 271: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	240, // 272: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	239, // 273: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	241, // 274: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	281, // 275: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 276: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	245, // 277: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	242, // 278: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	282, // 279: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	250, // 280: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	250, // 281: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	253, // 282: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	255, // 283: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	254, // 284: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	254, // 285: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	256, // 286: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	263, // 287: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	264, // 288: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	261, // 289: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	259, // 290: choir.v1.Condition.codes:type_name -> choir.v1.AlertCode
+	266, // 291: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	265, // 292: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	271, // 293: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	274, // 294: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	269, // 295: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	270, // 296: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	84,  // 297: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	84,  // 298: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	272, // 299: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	273, // 300: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	82,  // 301: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	84,  // 302: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	81,  // 303: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	84,  // 304: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 305: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 306: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 307: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 308: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 309: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	64,  // 310: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	67,  // 311: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	71,  // 312: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	74,  // 313: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	57,  // 314: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	91,  // 315: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	93,  // 316: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	96,  // 317: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	98,  // 318: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	105, // 319: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	107, // 320: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	109, // 321: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	112, // 322: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	116, // 323: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	120, // 324: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	122, // 325: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	124, // 326: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	114, // 327: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	126, // 328: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	128, // 329: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	137, // 330: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	139, // 331: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	143, // 332: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	143, // 333: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	74,  // 334: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	71,  // 335: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	150, // 336: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	153, // 337: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	130, // 338: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	132, // 339: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	246, // 340: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	136, // 341: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	135, // 342: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	134, // 343: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	72,  // 344: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	154, // 345: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	156, // 346: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	235, // 347: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	237, // 348: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	243, // 349: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 350: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 351: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 352: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 353: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	210, // 354: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 355: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	247, // 356: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 357: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 358: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 359: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	49,  // 360: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	158, // 361: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	72,  // 362: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	71,  // 363: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	160, // 364: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	166, // 365: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	168, // 366: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	59,  // 367: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	267, // 368: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 369: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 370: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 371: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 372: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 373: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	66,  // 374: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	68,  // 375: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	72,  // 376: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	75,  // 377: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	58,  // 378: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	92,  // 379: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	94,  // 380: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	97,  // 381: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	99,  // 382: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	106, // 383: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	108, // 384: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	110, // 385: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	113, // 386: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	117, // 387: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	121, // 388: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	123, // 389: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	125, // 390: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	115, // 391: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	127, // 392: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	129, // 393: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	138, // 394: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	140, // 395: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	144, // 396: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	144, // 397: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	75,  // 398: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	72,  // 399: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	151, // 400: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	72,  // 401: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	131, // 402: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	133, // 403: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	72,  // 404: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	75,  // 405: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	75,  // 406: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	140, // 407: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 408: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	155, // 409: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	157, // 410: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	236, // 411: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	238, // 412: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	244, // 413: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 414: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 415: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 416: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 417: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	211, // 418: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 419: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	248, // 420: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 421: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 422: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 423: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	50,  // 424: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	159, // 425: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	73,  // 426: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	72,  // 427: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	162, // 428: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	167, // 429: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	169, // 430: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	60,  // 431: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	268, // 432: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	369, // [369:433] is the sub-list for method output_type
+	305, // [305:369] is the sub-list for method input_type
+	305, // [305:305] is the sub-list for extension type_name
+	305, // [305:305] is the sub-list for extension extendee
+	0,   // [0:305] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -25066,6 +25163,7 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_SignRoster)(nil),
 		(*Command_FixGroups)(nil),
 		(*Command_FixSharers)(nil),
+		(*Command_PrepareGroups)(nil),
 		(*Command_GiveOrder)(nil),
 		(*Command_ConfirmOrders)(nil),
 		(*Command_WithdrawNode)(nil),
@@ -25082,7 +25180,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   279,
+			NumMessages:   280,
 			NumExtensions: 0,
 			NumServices:   22,
 		},
