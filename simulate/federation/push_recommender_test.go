@@ -31,8 +31,10 @@ func TestAPushedRecommenderKeepsItsPersonalisation(t *testing.T) {
 		spec, err := d.Spec(m.Schema)
 		s.must(err)
 		s.must(fleet.push(s.t, spec, file))
-		s.until("the push has ended", 5*time.Minute,
-			func() bool { return s.job("push").State != "running" })
+		s.until("the push has ended", 5*time.Minute, func() bool {
+			state := s.job("push").State
+			return state != "queued" && state != "running"
+		})
 		r, err := s.Operator().GetRelease(s.t.Context(), &choirv1.ReleaseRequest{Model: "pushed"})
 		if err != nil || !r.Personalise {
 			s.t.Errorf("release %v, %v: %s", r, err, s.job("push").Reason)
