@@ -152,6 +152,7 @@ func (m *Memory) reserve(ctx context.Context, job string) (done func(), err erro
 	if err := m.steps.Acquire(ctx, share); err != nil {
 		return nil, err
 	}
+	memory.Release(memory.LargeBytes) // the round's uploads are no longer needed
 	return func() {
 		memory.Release(memory.LargeBytes)
 		m.steps.Release(share)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"choir.example/coordinator/internal/blobs"
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/protect"
@@ -54,6 +55,10 @@ func (rs *Rounds) storeResult(
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		if m, err = rs.storeNextModel(ctx, j, p, r, all); err == nil {
 			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
+		}
+		// A large model would add to the next round's peak, and reading it again takes little time.
+		if !blobs.MayShare(len(rs.modelFiles.get(job, m.model))) {
+			rs.modelFiles.byJob.Delete(job)
 		}
 	default:
 		rs.dropKept(job)
