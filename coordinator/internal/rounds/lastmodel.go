@@ -16,6 +16,9 @@ type storedModel struct {
 	model *model.Model
 }
 
+// spareFileID is the ID under which a file is kept whose content no longer matters.
+var spareFileID state.Digest
+
 // storeAndKeep is like storeModel, but takes ownership of m, and keeps its file for the next round
 // if memory allows. It keeps m itself only if it is a small model that grows, whose decoding costs
 // more than the rest of the step.
@@ -26,7 +29,7 @@ func (rs *Rounds) storeAndKeep(
 	if shadow.IsAppendOnly(p.Algorithm) && 4*len(m.Params) < memory.LargeBytes {
 		decoded = m
 	}
-	file, err := encodeModel(m)
+	file, err := encodeModel(m, rs.modelFiles.take(p.spec.Name, spareFileID))
 	if err != nil {
 		return state.Digest{}, err
 	}
@@ -57,9 +60,15 @@ func (rs *Rounds) takeModel(
 	}
 	isShared := blobs.MayShare(len(file))
 	m, err := decodeModel(id, file)
-	// An external model's parameters are a view of its file, which downloads may be reading.
-	if err == nil && m.External != nil && isShared {
-		m.Params = append(memory.Make[float32](len(m.Params))[:0], m.Params...)
+	if err != nil || m.External == nil {
+		return m, err
 	}
-	return m, err
+	// An external model's parameters are a view of its file. If downloads may be reading that file,
+	// the model needs a copy. Otherwise the file can become the next model's.
+	if isShared {
+		m.Params = append(memory.Make[float32](len(m.Params))[:0], m.Params...)
+	} else {
+		rs.modelFiles.keep(p.spec.Name, spareFileID, file)
+	}
+	return m, nil
 }

@@ -87,5 +87,17 @@ func TestTakenModelSharesNoMemoryWithTheStore(t *testing.T) {
 				t.Fatalf("changing the model from the %s changed the stored one to %v", source, got)
 			}
 		}
+
+		// A file that nothing else reads becomes the next model's.
+		file, err := stored.Encode()
+		l.must(err)
+		next, err := model.DecodeAny(file)
+		l.must(err)
+		next.Params[1] = 3
+		want, err := next.Encode()
+		l.must(err)
+		if got, err := encode(next, file); err != nil || &got[0] != &file[0] || !slices.Equal(got, want) {
+			t.Errorf("the model was not encoded in place: %v", err)
+		}
 	})
 }

@@ -42,7 +42,7 @@ func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Dige
 
 // storeModel encodes a model and stores it on a majority of the coordinators.
 func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
-	file, err := encodeModel(m)
+	file, err := encodeModel(m, nil)
 	if err != nil {
 		return state.Digest{}, err
 	}
@@ -65,19 +65,21 @@ func (rs *Rounds) storeModelFile(ctx context.Context, file []byte) (state.Digest
 	return id, err
 }
 
-func encodeModel(m *model.Model) ([]byte, error) {
+func encodeModel(m *model.Model, spare []byte) ([]byte, error) {
 	// Computing the model left large unused buffers. Return that memory to the operating system
 	// before encoding the model.
 	memory.Release(4 * len(m.Params))
-	file, err := encode(m)
+	file, err := encode(m, spare)
 	if err != nil {
 		return nil, abandon(err)
 	}
 	return file, nil
 }
 
-// encode is equivalent to m.Encode but is faster for a large external model.
-func encode(m *model.Model) ([]byte, error) {
+// encode is equivalent to m.Encode but is faster for a large external model. Such a model is
+// written to `spare` if that has the right size. `spare` may be the file from which m was decoded,
+// and tensors that are still views of it then stay in place.
+func encode(m *model.Model, spare []byte) ([]byte, error) {
 	if m.External == nil {
 		return m.Encode()
 	}
@@ -86,7 +88,10 @@ func encode(m *model.Model) ([]byte, error) {
 	for _, part := range parts {
 		size += len(part)
 	}
-	body := memory.Make[byte](size)[:0]
+	if len(spare) != size {
+		spare = memory.Make[byte](size)
+	}
+	body := spare[:0]
 	for _, part := range parts {
 		body = append(body, part...)
 	}

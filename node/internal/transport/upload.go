@@ -24,6 +24,10 @@ const (
 	WaitTimeout = 10 * time.Second
 )
 
+// fastUploadRate is the speed, in bytes per second, above which an upload is not saved to disk.
+// Repeating it after a restart then takes about as long as saving it to flash storage would.
+const fastUploadRate = 20 << 20
+
 // Names of an upload's files in the task's transfer directory.
 const (
 	envelopeFile = "envelope"
@@ -102,7 +106,8 @@ func (u *Upload) acknowledged(address string, bytes uint64) {
 	if bytes > u.acked[address] {
 		u.acked[address], u.route.advanced = bytes, true
 	}
-	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < persistAfter {
+	slow := persistAfter + time.Duration(size)*time.Second/fastUploadRate
+	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < slow {
 		return
 	}
 	if u.saved == "" {

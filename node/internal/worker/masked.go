@@ -7,6 +7,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/secagg"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/outbox"
@@ -117,6 +118,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 			if err != nil {
 				return err
 			}
+			// Free the update before saving and encrypting make more copies of the payload.
+			held = nil
+			memory.Release(len(payload))
 			if w.Observe.Masked != nil {
 				w.Observe.Masked(payload)
 			}
