@@ -19,7 +19,7 @@ var reasonOverflow = "void: " + secagg.ErrWrapped.Error()
 // If a masked sum could overflow and make the round void, the store is temporary, so that the
 // round's state can be discarded. It is also temporary if a snapshot shares the permanent state.
 func (e *syncEngine) stageStates() (kept *clientStates, commit func()) {
-	if (len(e.steps) == 0 || !e.trial.masks().On) && !e.trial.holdsSnapshots() {
+	if !e.trial.masks().On && !e.trial.holdsSnapshots() {
 		return e.clientStates, func() {}
 	}
 	kept = &clientStates{byNode: map[int][][]float32{}}

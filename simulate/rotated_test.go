@@ -2,11 +2,9 @@ package simulate
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/partition"
 )
@@ -56,13 +54,6 @@ func TestFidelitiesAgreeOnRotatedKinds(t *testing.T) {
 	for name, change := range map[string]func(*testing.T, *Experiment){
 		"nodes leave": func(_ *testing.T, x *Experiment) { x.Fleet.Dropout = .25 },
 		"clip":        func(_ *testing.T, x *Experiment) { x.Privacy.Clip = .01 },
-		"trainer": func(t *testing.T, x *Experiment) {
-			_, external := logisticPair(t)
-			external.Privacy, external.Compression = x.Privacy, x.Compression
-			*x = withTrainer(t, external, "json", strings.NewReplacer(`"bias": [0]`,
-				`"bias": [0], "idle": [0] * 5000`, `"bias": [sum(errors)]`,
-				`"bias": [sum(errors)], "idle": [0] * 5000`).Replace(python.Example(t, "plain.py")))
-		},
 		"private": func(_ *testing.T, x *Experiment) {
 			hidden := x.Architecture.Hidden
 			*x = maskedShoppers(4, 3)

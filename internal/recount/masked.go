@@ -180,17 +180,7 @@ func (k *Collector) updates(
 		return round, nil, err
 	}
 	job = jobWithReview(job.Since(r.run.Began).WithSteps(r.steps), r.opened, k.plain[a])
-	// The log holds only the digest of a round's tiles, but each unmasked update has them.
-	for _, payload := range k.plain[a] {
-		if p, err := fedavg.DecodePayload(payload); err == nil && p.Tiles != nil {
-			plan, err := tiles.PlanOfHeld(p.Tiles)
-			if err != nil {
-				return round, nil, err
-			}
-			job = job.InTiles(plan)
-			break
-		}
-	}
+	job = job.InTiles(k.planOf(a))
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	round.SeparateEvaluations = r.fixed.InSets && !r.fixed.Whole
 	seed, maxWeight := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
@@ -231,6 +221,25 @@ func (k *Collector) updates(
 			r.fixed.Unit, unit)
 	}
 	return round, updates, nil
+}
+
+// TilePlan returns the tiles of a masked attempt, or nil if it has none.
+func (k *Collector) TilePlan(job string, round uint64, attempt uint32) *tiles.Plan {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.planOf(attemptKey{job, round, attempt})
+}
+
+// planOf implements TilePlan. The log holds only the digest of the plan, but each unmasked update
+// has all of it.
+func (k *Collector) planOf(a attemptKey) *tiles.Plan {
+	for _, payload := range k.plain[a] {
+		if p, err := fedavg.DecodePayload(payload); err == nil && p.Tiles != nil {
+			plan, _ := tiles.PlanOfHeld(p.Tiles) // without a plan, the updates fail their check
+			return plan
+		}
+	}
+	return nil
 }
 
 // jobWithReview returns the job with its Review field filled in. That field describes the extra

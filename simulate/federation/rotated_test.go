@@ -22,11 +22,13 @@ func (s *shops) submitRotated(rounds uint64, width int, strategy string) {
 	})
 }
 
-// rotatedRounds returns the rounds that had quantisation steps.
+// rotatedRounds returns the rounds whose tiles were compressed.
 func (s *shops) rotatedRounds() (rounds []uint64) {
 	for _, r := range s.records() {
-		if steps, ok := r.(*audit.RoundSteps); ok {
-			rounds = append(rounds, steps.Round)
+		if opened, ok := r.(*audit.RoundOpened); ok {
+			if p := s.kept.TilePlan(opened.Job, opened.Round, opened.Attempt); p != nil && p.Rotates() {
+				rounds = append(rounds, opened.Round)
+			}
 		}
 	}
 	return rounds

@@ -16,13 +16,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// submitCoded submits a job with the adaptive codec. It uses SCAFFOLD, so that each round has two
-// quantisation steps.
+// submitCoded submits a job with the adaptive codec on one grid. It uses SCAFFOLD, so that each
+// round has two quantisation steps.
 func (s *shops) submitCoded(rounds uint64, change func(*choirv1.JobSpec)) {
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{16}},
 		Strategy:     fedavg.StrategySettings{Name: "scaffold"},
-		Compression:  fedavg.Compression{Codec: fedavg.CodecAdaptive}})
+		Compression:  fedavg.Compression{Codec: fedavg.CodecAdaptive, Range: 32}})
 	s.must(err)
 	s.submit("job", 16, func(spec *choirv1.JobSpec) {
 		spec.Algorithm, spec.Rounds, spec.MinimumCohort = algorithm, rounds, uint32(len(s.Nodes()))

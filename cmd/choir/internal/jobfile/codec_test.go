@@ -78,6 +78,9 @@ choir.serve({"w": [1], "n.running_var": [1, 1]})`)
 	if job.HasCodec(clipped) || len(clipped.Running) > 0 {
 		t.Errorf("clipped: %+v with running statistics %v", clipped.Compression, clipped.Running)
 	}
+	if _, robust, _ := submitted(t, named+"robust: {rule: median}\n", current); job.HasCodec(robust) {
+		t.Error("a robust rule, which needs one grid, gets the codec")
+	}
 	for _, release := range []*fedavg.Settings{coded, clipped} {
 		_, next, _ := submitted(t, "start: j\npublish: none\n",
 			federation{release: release})

@@ -1,0 +1,59 @@
+package shadow
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"choir.example/internal/tiles"
+	"choir.example/model"
+)
+
+// The two layers change by amounts that differ a millionfold. Each lags by less than half of its
+// own change, and the biases do not lag at all.
+func TestEachTileFollowsAtItsOwnScale(t *testing.T) {
+	rng := rand.New(rand.NewPCG(3, 4))
+	network := must(model.MLP(400, 300, 100).Compile())
+	m := &model.Model{Network: network, Params: network.Initial(1)}
+	var tensors []tiles.Tensor
+	for _, t := range network.Tensors() {
+		tensors = append(tensors, tiles.Tensor{Shape: t.Shape, Values: m.Params[t.Offset:][:t.Len()]})
+	}
+	plan := tiles.NewPlan(tensors, 1, true)
+	file := must(m.Encode())
+	node := slices.Clone(file)
+	var chain []byte
+	changes := []float64{1e-5, 1, 10, 1e-3, 1, 1}
+	for range 4 {
+		for i, t := range tensors {
+			for k := range t.Values {
+				t.Values[k] += float32(changes[i] * rng.NormFloat64())
+			}
+		}
+		difference, ok := Advance(file, must(m.Encode()), network, plan)
+		if limit := Budget(plan.Rounded()) + 4*(plan.Len()-plan.Rounded()); !ok ||
+			len(difference) > limit {
+			t.Fatalf("the difference has %d bytes; expected at most %d", len(difference), limit)
+		}
+		chain = append(chain, difference...)
+	}
+	followed := must(model.DecodeAny(file)).Params
+	for i, tensor := range network.Tensors() {
+		var squares float64
+		for k, x := range tensors[i].Values {
+			squares += math.Pow(float64(x-followed[tensor.Offset+k]), 2)
+		}
+		lag := math.Sqrt(squares/float64(tensor.Len())) / changes[i]
+		if exact := tensor.Len() < 4096; lag > 0.55 || exact != (lag == 0) {
+			t.Errorf("%s lags by %v of its change", tensor.Name, lag)
+		}
+	}
+	if !bytes.Equal(must(Apply(slices.Clone(node), chain)), file) {
+		t.Error("a node gets another shadow")
+	}
+	if _, err := Apply(node, chain[:len(chain)-1]); err == nil {
+		t.Error("a truncated difference was accepted")
+	}
+}
