@@ -79,6 +79,7 @@ func (a *Algorithm) UpdateBytes() int64 {
 	needs := a.Strategy.Needs()
 	bits := int64(cmp.Or(a.Grid.Bits, 24))
 	switch {
+	case a.IsExact():
 	case a.Adaptive && a.Privacy.Protects():
 		bits = noisedBits
 	case a.Adaptive:

@@ -26,6 +26,10 @@ func (a *Algorithm) Tiles(round uint64) bool {
 // IsOwnModel reports whether the model is a trainer's, or an imported network.
 func (a *Algorithm) IsOwnModel() bool { return a.ownModel }
 
+// IsExact reports whether every tensor travels unrounded in rounds with tiles, because the model is
+// a user's own and small.
+func (a *Algorithm) IsExact() bool { return a.ownModel && a.Tiles(2) && a.Size() < tiles.SmallModel }
+
 // NewPlan returns the tiles of the algorithm's updates for a run that starts from the given
 // parameters. external describes the model if it is a trainer's, and is otherwise nil.
 func (a *Algorithm) NewPlan(external *model.External, params []float32) *tiles.Plan {

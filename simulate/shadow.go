@@ -140,7 +140,7 @@ func (c *cohortSampler) downloadBytes(
 func (c *cohortSampler) expectedPayload(before, round int) payloadSize {
 	a, p := c.trial.algorithm, c.payload
 	p.down = c.downloadBytes(before, round, func(r int) (int64, bool) {
-		if !shadow.HasDiff(a, uint64(r)) {
+		if !shadow.HasDiff(a, uint64(r)) || a.IsExact() {
 			return 0, true
 		}
 		return int64(shadow.Budget(a.Network.Size() - a.Network.Frozen())), true

@@ -13,8 +13,8 @@ const (
 	// A vector below smallVector values is a bias, a scale or a statistic. A longer one is taken for
 	// a flattened model.
 	smallVector = 1 << 16
-	// A model below smallModel values is exact as a whole.
-	smallModel = 1 << 17
+	// SmallModel is the number of values below which a model is exact as a whole.
+	SmallModel = 1 << 17
 	// A model below largeModel values with at most shallowTensors large tensors may be a linear model
 	// or a set of centroids. Their columns have the scales of the user's features.
 	largeModel     = 1_000_000
@@ -38,7 +38,7 @@ func exactTensors(tensors []Tensor) []bool {
 	}
 	for i, t := range tensors {
 		shallow := size < largeModel && large <= shallowTensors
-		exact[i] = exact[i] || size < smallModel || shallow && !t.isEven()
+		exact[i] = exact[i] || size < SmallModel || shallow && !t.isEven()
 	}
 	return exact
 }

@@ -121,6 +121,26 @@ func (p *Plan) Widened(wraps int) *Plan {
 // Tiles returns the tiles of one vector. The caller must not modify them.
 func (p *Plan) Tiles() []Tile { return p.tiles }
 
+// TilesOfFile returns the tiles of a model file whose trained tensors have the given lengths. A file
+// may order its tensors otherwise than the plan. A tensor is then exact if one of its length is.
+func (p *Plan) TilesOfFile(lengths []int) []Tile {
+	var own []int
+	exact := map[int]bool{}
+	for _, t := range p.tensors() {
+		length := t[len(t)-1].To - t[0].From
+		own = append(own, length)
+		exact[length] = exact[length] || t[0].Exact
+	}
+	if slices.Equal(own, lengths) {
+		return p.tiles
+	}
+	var file Plan
+	for _, length := range lengths {
+		file.addTensor(length, exact[length] || p.own && length < smallTensor, Float32)
+	}
+	return file.tiles
+}
+
 // Vectors returns the number of vectors in an update.
 func (p *Plan) Vectors() int { return p.vectors }
 

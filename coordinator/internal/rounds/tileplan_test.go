@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -25,11 +27,16 @@ func TestARoundHasTilesOnlyIfItsNodesAndSettingsAllowThem(t *testing.T) {
 			withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
 				l.arrive("a b c")
 				l.says("c", &choirv1.PollRequest{Protocol: c.node})
-				l.submit(l.trainingJob(1, c.settings))
+				spec := l.trainingJob(1, fedavg.Settings{})
+				spec.Protocol = protocol.Floor
+				c.settings.Architecture = model.Architecture{Name: "mlp", Hidden: []int{2}}
+				var err error
+				spec.Algorithm, err = jobspec.Encode(&c.settings)
+				l.must(err)
+				l.submit(spec)
 				l.pass(time.Second)
 				r := l.invited("a b c")
 				task := TaskOf(l.Replica.State(), l.job(), r)
-				var err error
 				task.Tiles, err = l.EncodedTiles(l.job(), r)
 				l.must(err)
 				p, err := l.ParsedJob(l.job())

@@ -64,7 +64,7 @@ func Advance(
 		return nil, false
 	}
 	if plan != nil {
-		return advanceTiles(file[from:to], exact[from:to], plan)
+		return advanceTiles(file[from:to], exact[from:to], tensorLengths(exact, to-from), plan)
 	}
 	var running []model.Range
 	if family.Part(network.Family()).Has(capability.Trainer) {

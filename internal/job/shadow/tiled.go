@@ -34,15 +34,15 @@ var tileScratches parallel.Pool[tileScratch]
 // tiles, and rounds each other tile's residual with a step of its own.
 //
 // ok is false if all tiles are exact. Nodes then download the model itself.
-func advanceTiles(file, exact []byte, plan *tiles.Plan) (difference []byte, ok bool) {
-	// Values that are counted, not trained, follow the tiles. Only a round of counts changes them.
-	end := 4 * plan.Len()
-	if plan.Rounded() == 0 || len(file) < end || !slices.Equal(file[end:], exact[end:]) {
+func advanceTiles(
+	file, exact []byte, lengths []int, plan *tiles.Plan,
+) (difference []byte, ok bool) {
+	all := plan.TilesOfFile(lengths)
+	if plan.Rounded() == 0 || len(all) == 0 || 4*all[len(all)-1].To != len(file) {
 		return nil, false
 	}
 	extraBits := 8*float64(Budget(plan.Rounded()))/float64(plan.Rounded()) - 1.75
 	ratio := math.Ldexp(stepAtBudget, -int(max(extraBits, 0)))
-	all := plan.Tiles()
 	chunks := make([][]byte, len(all))
 	err := parallel.For(len(all), &tileScratches, func(i int, s *tileScratch) error {
 		t := all[i]
@@ -72,6 +72,18 @@ func advanceTiles(file, exact []byte, plan *tiles.Plan) (difference []byte, ok b
 		w.Bytes(chunks[i])
 	}
 	return w.Buf, err == nil
+}
+
+// tensorLengths returns the number of values in each tensor that lies within the first `trained`
+// bytes of a model file's data. It omits empty tensors.
+func tensorLengths(file []byte, trained int) (lengths []int) {
+	parts := splitFile(file)
+	for _, part := range parts[min(1, len(parts)):] {
+		if trained -= len(part); trained >= 0 && len(part) > 0 {
+			lengths = append(lengths, len(part)/4)
+		}
+	}
+	return lengths
 }
 
 // minTileStep keeps a step a normal float32.

@@ -4,6 +4,7 @@ package traffic
 import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
+	"choir.example/internal/tiles"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -23,7 +24,7 @@ const envelopeBytes = 2000
 // because the first can differ from the rest, unless the job has only one round.
 func Of(j jobspec.Job) Cost {
 	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), UpperBound: j.Sparse}
-	if shadow.HasDiff(j.Algorithm, 2) {
+	if shadow.HasDiff(j.Algorithm, 2) && !j.IsExact() {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
 	} else if shadow.IsAppendOnly(j.Algorithm) {
 		// Nodes download only the trees that have changed. Assume that 2 of 100 trees change per
@@ -36,6 +37,10 @@ func Of(j jobspec.Job) Cost {
 		c.Up = 3 * int64(j.ShapeIn(2).Vectors[0]) // each count has at most 23 bits
 	}
 	if j.Masks().On {
+		if j.IsExact() {
+			j = j.InTiles(tiles.NewPlan([]tiles.Tensor{{Shape: []int{j.Size()}}},
+				1+j.Strategy.Needs().Vectors, true))
+		}
 		c.Up, c.UpperBound = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).TypicalBytes(), false
 	}
 	c.First, c.Down, c.Up = c.First+envelopeBytes, c.Down+envelopeBytes, c.Up+envelopeBytes
@@ -50,5 +55,8 @@ const costlyRoundBytes = 256 << 10
 func BenefitsFromCodec(j jobspec.Job) bool {
 	c, coded := Of(j), *j.Algorithm
 	coded.Adaptive = true
+	if j.IsExact() || j.IsOwnModel() && !j.Tiles(2) {
+		return false
+	}
 	return !j.Adaptive && shadow.HasDiff(&coded, 2) && c.Down+c.Up >= costlyRoundBytes
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/traffic"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -21,11 +22,14 @@ func (s *Submission) MasksNote() string {
 	}
 	round := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0)
 	masked := round.TypicalBytes()
+	if j.IsExact() {
+		masked = traffic.Of(j).Up
+	}
 	sent := "with secure aggregation, each node uploads about " + format.Bytes(masked) + " per round"
 	switch plain := j.UpdateBytes(); {
 	case masked < largeUpdateBytes:
 		return ""
-	case j.Adaptive && round.Tally == nil && !round.Rotates():
+	case j.Adaptive && round.Tally == nil && !round.Rotates() && !j.IsExact():
 		return sent + ", because the codec does not quantise updates if the job uses shared noise or " +
 			"takes one full-batch step per round"
 	case j.Counts(1) || j.Schema != nil && len(j.Schema.Tables()) > 0:
