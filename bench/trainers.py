@@ -87,7 +87,7 @@ class Linear(Case):
 
 
 class Centroids(Case):
-    """k-means with 200 centres. It starts from random values, so its matrix is compressed."""
+    """k-means with 200 centres of 784 pixels."""
 
     def __init__(self) -> None:
         x, y = images(9000)

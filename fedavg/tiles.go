@@ -33,7 +33,10 @@ func (a *Algorithm) IsExact() bool { return a.ownModel && a.Tiles(2) && a.Size()
 // NewPlan returns the tiles of the algorithm's updates for a run that starts from the given
 // parameters. external describes the model if it is a trainer's, and is otherwise nil.
 func (a *Algorithm) NewPlan(external *model.External, params []float32) *tiles.Plan {
-	var tensors []tiles.Tensor
+	return tiles.NewPlan(a.tensors(external, params), 1+a.Strategy.Needs().Vectors, a.ownModel)
+}
+
+func (a *Algorithm) tensors(external *model.External, params []float32) (tensors []tiles.Tensor) {
 	if external != nil {
 		types := map[string]tiles.NumberType{"F16": tiles.Float16, "BF16": tiles.BFloat16}
 		for t, dtype := range external.TrainedTensors() {
@@ -47,7 +50,7 @@ func (a *Algorithm) NewPlan(external *model.External, params []float32) *tiles.P
 			}
 		}
 	}
-	return tiles.NewPlan(tensors, 1+a.Strategy.Needs().Vectors, a.ownModel)
+	return tensors
 }
 
 // CheckPlan returns an error if a training round cannot use an untrusted plan.
@@ -63,6 +66,15 @@ func (a *Algorithm) CheckPlan(p *tiles.Plan, round uint64) error {
 	return nil
 }
 
+// CheckTensors returns an error if the round's plan misstates the tensors of the model that a node
+// has received. A wrong number type would weaken the noise in masked updates.
+func (a *Algorithm) CheckTensors(m *model.Model) error {
+	if a.plan != nil && m.External != nil && !a.plan.Describes(a.tensors(m.External, m.Params)) {
+		return errors.New("the round's tiles do not match the model's tensors")
+	}
+	return nil
+}
+
 // CompressesMasked reports whether masked updates are compressed.
 func (a *Algorithm) CompressesMasked() bool { return a.Adaptive && !a.isDeterministic() }
 
@@ -74,11 +86,20 @@ func (a *Algorithm) isDeterministic() bool {
 	return once || a.Local.Optimiser.Kind == "gd"
 }
 
+// Widened returns the plan p without steps, for a round after the given number of overflows. An
+// overflow ends a job with deterministic updates, so a model of unknown scale starts wider.
+func (a *Algorithm) Widened(p *tiles.Plan, wraps int) *tiles.Plan {
+	if a.isDeterministic() && a.ownModel {
+		wraps++
+	}
+	return p.Widened(wraps)
+}
+
 // NextPlan returns the plan for the round after a masked round with the plan p, whose sums had the
 // given sizes.
 func (a *Algorithm) NextPlan(p *tiles.Plan, sizes tiles.Sizes) *tiles.Plan {
 	if a.isDeterministic() {
-		return p.Widened(0)
+		return a.Widened(p, 0)
 	}
 	return p.Next(sizes, a.Adaptive)
 }
@@ -131,7 +152,7 @@ func (c *Client) encodeTiles(w *Work) ([][]byte, error) {
 	var all [][]byte
 	for i, v := range vectors {
 		r := tiles.Rounding{Seed: w.Seed, Residual: c.mirrorResidual(i)}
-		if a.Adaptive {
+		if a.Adaptive && a.plan.IsCompressible() {
 			r.Step = max(a.stepRatio(i), 0x1p-12)
 		}
 		if w.Round <= 1 {
@@ -188,7 +209,8 @@ func (a *Algorithm) serverStepByTile(whole *Round, s *Sum, spend bool) error {
 	if !a.stepsInBlocks() {
 		return a.serverStepOnWhole(whole, s)
 	}
-	if whole.Next = whole.Global; !spend {
+	whole.Next = whole.Global
+	if !spend {
 		whole.Next = append(memory.Make[float32](len(whole.Global))[:0], whole.Global...)
 	}
 	return parallel.For(len(all), &stepScratches, func(i int, buffers *stepScratch) error {

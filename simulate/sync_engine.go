@@ -125,7 +125,7 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	}
 	if t.algorithm.Tiles(uint64(number)) {
 		if m.tiles = e.tiles; m.tiles == nil {
-			m.tiles = t.newPlan(e.global).Widened(e.wraps)
+			m.tiles = t.algorithm.Widened(t.newPlan(e.global), 0)
 		}
 	}
 	file, err := e.startFromShadow(m)
@@ -138,8 +138,10 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	next, err := m.run(ctx, t, e.workers, e.state)
 	if t.overflowed = errors.Is(err, secagg.ErrWrapped); t.overflowed {
 		e.steps = nil
-		e.tiles = nil
 		e.wraps++
+		if m.tiles != nil {
+			e.tiles = t.algorithm.Widened(m.tiles, e.wraps)
+		}
 		return 0, nil
 	} else if err != nil {
 		return 0, err

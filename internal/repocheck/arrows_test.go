@@ -67,6 +67,7 @@ var layers = map[string][]string{
 	"privacy/audit":           {"privacy"},
 	"internal/kernel":         {},
 	"internal/encoding/codec": {"internal/kernel"},
+	"internal/tiles":          {"internal/kernel", "internal/encoding/codec"},
 	"model/internal":          {"internal/kernel", "internal/encoding/codec"},
 	"model":                   {},
 	"model/data":              {"model/internal", "internal/kernel", "internal/encoding/codec"},
@@ -202,6 +203,7 @@ var contained = map[string][]string{
 	"filippo.io/age":                        {"privacy/seal", "node/internal/nodetest"},
 	"filippo.io/edwards25519":               {"internal/secagg"},
 	"github.com/coder/websocket":            {"internal/rpc/wsconn"},
+	"github.com/cespare/xxhash":             {"internal/tiles"},
 	"github.com/gofrs/flock":                {"internal/platform/lockdir"},
 	"github.com/edsrzf/mmap-go":             {"internal/platform/mapfile"},
 	"github.com/hashicorp/go-retryablehttp": {"cmd/choir/internal/hub"},
@@ -250,7 +252,8 @@ func TestArrows(t *testing.T) {
 		allowed := slices.Concat(base, layers[layer], []string{layer})
 		hasModel := slices.Contains(allowed, "model") || under(layer, "model")
 		if hasModel {
-			allowed = append(allowed, "internal/data", "internal/basket", "internal/kernel")
+			allowed = append(allowed, "internal/data", "internal/basket", "internal/kernel",
+				"internal/tiles")
 		}
 		if slices.Contains(allowed, "privacy") {
 			allowed = append(allowed, "internal/secagg")

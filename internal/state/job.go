@@ -60,10 +60,12 @@ type Job struct {
 	// the adaptive codec, which adjusts the grid from round to round. It is empty until a round has
 	// computed the spacings.
 	Steps []int32 `json:",omitempty"`
-	// Tiles is the blob of the tile plan for the run's next training round, or zero. Wraps is the
-	// number of masked rounds with tiles that have overflowed since the last one that did not.
-	Tiles Digest `json:",omitzero"`
-	Wraps uint32 `json:",omitempty"`
+	// Tiles is the blob of the newest tile plan for Model, or zero. Widens is true if that plan's
+	// steps do not suit the next round. Wraps is the number of masked rounds with tiles that have
+	// overflowed since the last one that did not.
+	Widens bool   `json:",omitempty"`
+	Tiles  Digest `json:",omitzero"`
+	Wraps  uint32 `json:",omitempty"`
 	// Wakes is the time of an idle job's next run, in Unix milliseconds. It is 0 if the job is not
 	// idle.
 	Wakes int64 `json:",omitempty"`

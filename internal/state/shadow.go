@@ -147,4 +147,5 @@ func smallerThanFile(chain []Difference, file uint64) []Difference {
 // the strategy state and the rounded copy (Shadow), which belong to the previous model.
 func (j *Job) restartFrom(model Digest) {
 	j.Model, j.Strategy, j.Shadow = model, Digest{}, Shadow{}
+	j.Tiles = Digest{}
 }

@@ -118,7 +118,7 @@ func (t *transition) consumeRound(
 	} else if !c.Skip && !c.Waits && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
-	j.Tiles = Digest{}
+	j.Widens = !j.Tiles.IsZero()
 	j.Voided, j.Forgiven, j.Steps = r.Number, 0, nil
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
 	onlyVoid := reasons.New(reasons.NoRoundClosed, r.Number, why)

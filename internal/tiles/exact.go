@@ -23,24 +23,34 @@ const (
 	maxSpread = 64
 )
 
-// exactTensors reports for each tensor of a user's own model whether it is never rounded.
-func exactTensors(tensors []Tensor) []bool {
-	exact := make([]bool, len(tensors))
-	size := 0
-	large := 0
+// exactTensors reports for each tensor of a user's own model whether it is never rounded, and
+// whether the other tensors may be compressed.
+//
+// A network has at least two matrices. A model with only one is linear or a set of centroids, for
+// which an update is the answer itself, not a small step. Noise would stay in the result.
+func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
+	exact = make([]bool, len(tensors))
+	var size, large, matrices int
 	for i, t := range tensors {
-		isVector := slices.Contains(t.Shape, t.len())
+		isVector := t.len() <= 1 || slices.Contains(t.Shape, t.len())
 		exact[i] = t.len() < smallTensor || isVector && t.len() < smallVector
 		size += t.len()
 		if !exact[i] {
 			large++
 		}
+		if !isVector {
+			matrices++
+		}
 	}
+	compressible = matrices != 1
+	shallow := size < largeModel && large <= shallowTensors
 	for i, t := range tensors {
-		shallow := size < largeModel && large <= shallowTensors
-		exact[i] = exact[i] || size < SmallModel || shallow && !t.isEven()
+		if !exact[i] && (size < SmallModel || shallow && !t.isEven()) {
+			exact[i] = true
+			compressible = false
+		}
 	}
-	return exact
+	return exact, compressible
 }
 
 func (t Tensor) len() int {

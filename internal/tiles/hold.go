@@ -82,7 +82,7 @@ func (s *scratch) holdWithNoise(t Tile, v Vector, minSpacing float64) ([]byte, e
 			continue
 		}
 		width := max(spacing(value, t.number)*scale, minSpacing)
-		x[k] += float64((unit(uint32(s.random.Uint64())) - 0.5) * width)
+		x[k] += float64((fineUnit(s.random.Uint64()) - 0.5) * width)
 	}
 	if !t.Exact {
 		for k := range values {

@@ -206,16 +206,19 @@ func (s *scratch) fillExact(chunk []byte, factor float64, dst []int64) (fits boo
 	n := len(dst) / 2
 	for k := range n {
 		scaled := float64(math.Float64frombits(binary.LittleEndian.Uint64(chunk[8*k:])) * factor)
+		// A float64 is a lattice too, so the product gets noise of two of its spacings. Otherwise an
+		// integer could be divisible by the node's weight.
+		spacings := math.Float64frombits(math.Float64bits(scaled)&(0x7ff<<52)) * 0x1p-51
+		noise := float64((fineUnit(s.random.Uint64()) - 0.5) * spacings)
 		high := math.RoundToEven(scaled / base)
-		rest := scaled - float64(high*base) // exact, and within ±base/2
+		rest := scaled - float64(high*base) + noise
 		low := math.Floor(rest)
 		if unit(uint32(s.random.Uint64())) < rest-low {
 			low++
 		}
-		if low == base/2 {
-			low -= base
-			high++
-		}
+		carry := math.Floor(low/base + 0.5)
+		low -= float64(carry * base)
+		high += carry
 		var ok bool
 		dst[k] = int64(low)
 		dst[n+k], ok = lowBits(high, digitBits)

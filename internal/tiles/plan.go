@@ -70,9 +70,10 @@ func (t Tile) Len() int { return t.To - t.From }
 //
 // Tiles are numbered through all vectors: those of the delta come first.
 type Plan struct {
-	tiles   []Tile // of one vector
-	vectors int
-	own     bool // the model is a user's own, not a built-in network
+	tiles        []Tile // of one vector
+	vectors      int
+	own          bool // the model is a user's own, not a built-in network
+	compressible bool // see exactTensors
 
 	rotates bool // masked tiles with a level are compressed
 	wraps   int  // number of overflows in the rounds directly before
@@ -88,10 +89,10 @@ type Plan struct {
 // of its tensors may be rounded.
 func NewPlan(tensors []Tensor, vectors int, own bool) *Plan {
 	exact := make([]bool, len(tensors))
+	p := &Plan{vectors: vectors, own: own, compressible: true}
 	if own {
-		exact = exactTensors(tensors)
+		exact, p.compressible = exactTensors(tensors)
 	}
-	p := &Plan{vectors: vectors, own: own}
 	for i, t := range tensors {
 		p.addTensor(t.len(), exact[i], t.Type)
 	}
@@ -115,11 +116,18 @@ func (p *Plan) addTensor(length int, exact bool, number NumberType) {
 // Widened returns a copy of the plan without steps, for a round that follows the given number of
 // overflows.
 func (p *Plan) Widened(wraps int) *Plan {
-	return &Plan{tiles: p.tiles, vectors: p.vectors, own: p.own, wraps: min(wraps, MaxWraps)}
+	return &Plan{tiles: p.tiles, vectors: p.vectors, own: p.own, compressible: p.compressible,
+		wraps: min(wraps, MaxWraps)}
 }
 
 // Tiles returns the tiles of one vector. The caller must not modify them.
 func (p *Plan) Tiles() []Tile { return p.tiles }
+
+// Describes reports whether the plan has the lengths and number types of the given tensors.
+func (p *Plan) Describes(tensors []Tensor) bool {
+	return slices.EqualFunc(p.tiles, NewPlan(tensors, 1, false).tiles,
+		func(a, b Tile) bool { return a.To == b.To && a.number == b.number })
+}
 
 // TilesOfFile returns the tiles of a model file whose trained tensors have the given lengths. A file
 // may order its tensors otherwise than the plan. A tensor is then exact if one of its length is.
@@ -168,6 +176,9 @@ func (p *Plan) Rounded() (n int) {
 	return n
 }
 
+// IsCompressible reports whether the model has tiles that tolerate compression.
+func (p *Plan) IsCompressible() bool { return p.compressible && p.Rounded() > 0 }
+
 // Rotates reports whether the plan compresses masked tiles.
 func (p *Plan) Rotates() bool { return p.rotates }
 
@@ -179,6 +190,7 @@ func (p *Plan) Encode() []byte {
 	w.Uint(planVersion)
 	w.Uint(uint64(p.vectors))
 	w.Bool(p.own)
+	w.Bool(p.compressible)
 	w.Bool(p.rotates)
 	w.Uint(uint64(p.wraps))
 	tensors := p.tensors()
@@ -216,7 +228,7 @@ func DecodePlan(b []byte) (*Plan, error) {
 	r := canon.NewReader(b)
 	version := r.Uint()
 	vectors := r.Uint()
-	p := &Plan{vectors: int(vectors), own: r.Bool(), rotates: r.Bool()}
+	p := &Plan{vectors: int(vectors), own: r.Bool(), compressible: r.Bool(), rotates: r.Bool()}
 	wraps := r.Uint()
 	p.wraps = int(wraps)
 	tensors := r.Len(3)

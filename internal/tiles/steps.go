@@ -42,7 +42,7 @@ func (sizes Sizes) Observe(sum *Sum, weights []uint64) Sizes {
 }
 
 // Next returns the plan for the masked round after this one, whose sums had the given sizes. If
-// rotates is true, that round compresses its tiles.
+// rotates is true, that round compresses the tiles of a compressible model.
 //
 // A tile's level is the larger of its own size and its tensor's, because the rows of an embedding
 // that change differ from round to round. Only the tiles that changed count towards the tensor's
@@ -52,7 +52,7 @@ func (p *Plan) Next(sizes Sizes, rotates bool) *Plan {
 	if p.Rounded() == 0 {
 		return next
 	}
-	next.rotates = rotates
+	next.rotates = rotates && p.compressible
 	salt := []byte("choir/tile-steps/v1")
 	for vector := range p.vectors {
 		own := sizes[vector*len(p.tiles):][:len(p.tiles)]

@@ -113,6 +113,28 @@ func TestShallowModelsOfUnknownScalesAreExact(t *testing.T) {
 	}
 }
 
+func TestAModelWithOneMatrixIsNotCompressed(t *testing.T) {
+	centroids := NewPlan([]Tensor{even(2000, 784), even(2000)}, 1, true)
+	next := centroids.Next(slices.Repeat(Sizes{1}, centroids.Count()), true)
+	if centroids.IsCompressible() || next.Rotates() || centroids.Tile(0).Exact {
+		t.Error("centroids are compressed, or exact")
+	}
+	for _, tensors := range [][]Tensor{{even(2000, 784), even(784, 2)}, {even(200_000)}} {
+		if !NewPlan(tensors, 1, true).IsCompressible() {
+			t.Errorf("a network with the shape %v is not compressible", tensors[0].Shape)
+		}
+	}
+}
+
+func TestAPlanDescribesOnlyItsOwnTensors(t *testing.T) {
+	half := []Tensor{{Shape: []int{10}, Type: BFloat16}}
+	p := NewPlan(half, 1, true)
+	if !p.Describes(half) || p.Describes([]Tensor{{Shape: []int{10}}}) ||
+		p.Describes([]Tensor{{Shape: []int{4}, Type: BFloat16}, {Shape: []int{6}, Type: BFloat16}}) {
+		t.Error("a plan must describe exactly the lengths and types of its tensors")
+	}
+}
+
 func TestPlanComesBack(t *testing.T) {
 	p := NewPlan(append(mixedTensors, Tensor{Shape: []int{0}}, Tensor{Shape: []int{3}, Type: BFloat16}), 2, true)
 	sizes := make(Sizes, p.Count())
@@ -245,7 +267,8 @@ func TestSumIsExactInAnyOrder(t *testing.T) {
 					t.Fatalf("spread %d: value %d is %v; expected %v", spread, 97*k, mean[97*k], nearest)
 				}
 			}
-			if s.Clear(); !bytes.Equal(encoded(s), encoded(NewSum(p.Count()))) {
+			s.Clear()
+			if !bytes.Equal(encoded(s), encoded(NewSum(p.Count()))) {
 				t.Fatal("a cleared sum is not empty")
 			}
 		}
@@ -352,7 +375,7 @@ func TestLanesFollowEachTensor(t *testing.T) {
 // However large an update suddenly is, it is void or right, and a later round has room for it.
 func TestSuddenUpdatesAreNeverClipped(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
-	first := NewPlan([]Tensor{{Shape: []int{10}}, {Shape: []int{128, Size}}}, 1, true)
+	first := NewPlan([]Tensor{{Shape: []int{10}}, {Shape: []int{128 * Size}}}, 1, true)
 	for _, c := range []struct {
 		at    int
 		value float32
@@ -428,6 +451,40 @@ func TestWideSumsHideTheLattice(t *testing.T) {
 	}
 }
 
+// The node's weight is 7 × 32. If it alone changes a value, the sum must not be a multiple of 7
+// more often than any number is.
+func TestWideSumsAreNotMultiplesOfAWeight(t *testing.T) {
+	r := rand.New(rand.NewPCG(17, 18))
+	for _, number := range []NumberType{Float32, BFloat16} {
+		for _, n := range []int{Size, 1 << 17} {
+			tensor := even(n)
+			tensor.Type = number
+			p := NewPlan([]Tensor{tensor}, 1, true)
+			base := slices.Repeat([]float32{64}, n)
+			changed := slices.Clone(base)
+			for k := range changed {
+				changed[k] += float32(float64(1+r.IntN(20)) * spacing(64, number))
+			}
+			held := must(p.ReadHeld(must(p.Hold([]Vector{{Values: changed, Base: base}}, 1))))
+			lanes := p.Lanes(Group{Unit: 256, Weights: []uint64{160, 192, 224}, Threshold: 3})
+			q := make([]int64, lanes.All[0].Length)
+			lanes.Fill(0, held, 224, q)
+			multiples := 0
+			for k, x := range q[:Size] {
+				if p.Tile(0).Exact {
+					x += q[Size+k] % 7 * (1 << digitBits % 7)
+				}
+				if x%7 == 0 {
+					multiples++
+				}
+			}
+			if share := float64(multiples) / Size; math.Abs(share-1.0/7) > 0.015 {
+				t.Errorf("type %d, %d values: %.3f of the integers are multiples of 7", number, n, share)
+			}
+		}
+	}
+}
+
 // The stage kernels runs this test on each instruction set.
 func TestBitsAreTheSameEverywhere(t *testing.T) {
 	r := rand.New(rand.NewPCG(13, 14))
@@ -477,7 +534,7 @@ func FuzzChunk(f *testing.F) {
 
 func BenchmarkTiles(b *testing.B) {
 	r := rand.New(rand.NewPCG(15, 16))
-	p := NewPlan([]Tensor{{Shape: []int{128, Size}}}, 1, true)
+	p := NewPlan([]Tensor{{Shape: []int{128 * Size}}}, 1, true)
 	v := Vector{Values: normal(r, p.Len(), 1e-3), Base: normal(r, p.Len(), 1e-3)}
 	run := func(name string, f func()) {
 		b.Run(name, func(b *testing.B) {

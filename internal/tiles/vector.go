@@ -119,3 +119,6 @@ func (s *scratch) roundRandomly(q []int32, x []float32, inverse float64) (fits b
 
 // unit converts 32 random bits to a number between 0 and 1.
 func unit(r uint32) float64 { return float64((float64(r) + 0.5) * 0x1p-32) }
+
+// fineUnit is like unit, but fills the result's mantissa.
+func fineUnit(r uint64) float64 { return float64(float64(int64(r>>11)) * 0x1p-53) }

@@ -28,7 +28,7 @@ func (rs *Rounds) storeShadow(
 		return nil, nil
 	}
 	plan, _, err := rs.tilePlan(p, r.Tiles)
-	if err != nil || plan != nil && plan.Rounded() == 0 {
+	if err != nil || plan != nil && !plan.IsCompressible() {
 		return nil, err
 	}
 	memory.Release(4 * p.Network.Size()) // the new model's parameters are no longer needed

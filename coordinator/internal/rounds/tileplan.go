@@ -1,8 +1,10 @@
 package rounds
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"time"
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/internal/encoding/blob"
@@ -27,25 +29,47 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	if err != nil || !p.Tiles(open.Key.Round) {
 		return nil // the round reports a job that cannot be parsed
 	}
-	// A run's first round has no previous plan, because it may train another model, and by much
-	// more than the last round did.
-	if previous := j.TilesOfRun(); !previous.IsZero() {
-		plan, _, err := rs.tilePlan(p, previous)
-		if err == nil && p.CheckPlan(plan, open.Key.Round) == nil {
-			open.Tiles = previous[:]
-			return nil
+	// A lost plan is made again. The round then has wide lanes.
+	plan, body, err := rs.tilePlan(p, j.Tiles)
+	if err != nil || plan == nil || p.CheckPlan(plan, open.Key.Round) != nil {
+		body = nil
+		if plan, err = rs.firstTilePlan(ctx, p, state.Digest(open.Model)); err != nil {
+			return err
 		}
 	}
-	m, err := rs.LoadModel(ctx, state.Digest(open.Model))
-	if err != nil {
-		return err
+	if body == nil || j.NeedsWideTiles() {
+		plan = p.Widened(plan, int(j.Wraps))
 	}
-	if len(m.Params) != p.Network.Size() {
-		return abandonf("model %x does not have the job's architecture", open.Model)
+	id := j.Tiles
+	if !bytes.Equal(plan.Encode(), body) || !rs.blobs.Has(id) {
+		id, err = rs.storeTilePlan(ctx, p, plan)
 	}
-	id, err := rs.storeTilePlan(ctx, p, p.NewPlan(m.External, m.Params).Widened(int(j.Wraps)))
 	open.Tiles = id[:]
 	return err
+}
+
+// modelPatience is how long the leader tries to load a model for its first tile plan. A new leader
+// may have to fetch the model from a coordinator that is restarting.
+const modelPatience = time.Minute
+
+func (rs *Rounds) firstTilePlan(
+	ctx context.Context, p *ParsedJob, id state.Digest,
+) (*tiles.Plan, error) {
+	deadline := rs.Config.Now().Add(modelPatience)
+	m, err := rs.LoadModel(ctx, id)
+	for err != nil && rs.Config.Now().Before(deadline) {
+		if err := rs.Replica.WaitForChange(ctx, time.Second); err != nil {
+			return nil, err
+		}
+		m, err = rs.LoadModel(ctx, id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(m.Params) != p.Network.Size() {
+		return nil, abandonf("model %v does not have the job's architecture", id)
+	}
+	return p.NewPlan(m.External, m.Params), nil
 }
 
 // knownPlan is a decoded tile plan with its encoding.
@@ -101,7 +125,7 @@ func (rs *Rounds) EncodedTiles(j *state.Job, r *state.Round) ([]byte, error) {
 }
 
 // storeNextSteps stores the plan for the round after a masked round with tiles. It returns nil for
-// other rounds, and if that plan is the round's own.
+// other rounds.
 func (rs *Rounds) storeNextSteps(
 	ctx context.Context, p *ParsedJob, r *state.Round, sizes tiles.Sizes,
 ) ([]byte, error) {

@@ -33,12 +33,12 @@ var tileScratches parallel.Pool[tileScratch]
 // advanceTiles implements Advance for the trained parameters of a round with tiles. It copies exact
 // tiles, and rounds each other tile's residual with a step of its own.
 //
-// ok is false if all tiles are exact. Nodes then download the model itself.
+// ok is false if the model is not compressible. Nodes then download the model itself.
 func advanceTiles(
 	file, exact []byte, lengths []int, plan *tiles.Plan,
 ) (difference []byte, ok bool) {
 	all := plan.TilesOfFile(lengths)
-	if plan.Rounded() == 0 || len(all) == 0 || 4*all[len(all)-1].To != len(file) {
+	if !plan.IsCompressible() || len(all) == 0 || 4*all[len(all)-1].To != len(file) {
 		return nil, false
 	}
 	extraBits := 8*float64(Budget(plan.Rounded()))/float64(plan.Rounded()) - 1.75

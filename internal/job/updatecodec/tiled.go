@@ -24,7 +24,8 @@ func (r Round) lanes(unit uint64) *tiles.Lanes {
 func overflowField() field {
 	return field{name: "overflow", length: 1, bounds: constantBounds(0, 1),
 		read: func(u *updatePass, _ int, dst []int64) {
-			if dst[0] = 0; u.overflowed.Load() {
+			dst[0] = 0
+			if u.overflowed.Load() {
 				dst[0] = 1
 			}
 		}}

@@ -207,7 +207,10 @@ func (w *Trainer) globalModel(
 	if err := w.watchColumns(ctx, s, m.Statistics); err != nil {
 		return nil, err
 	}
-	return m, s.checkArchitecture(t.Model, m.Network)
+	if err := s.checkArchitecture(t.Model, m.Network); err != nil {
+		return nil, err
+	}
+	return m, s.ForTask(t).CheckTensors(m)
 }
 
 // prepareFromTensors prepares training for a job that has no schema. Such a job does not read the
