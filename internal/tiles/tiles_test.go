@@ -505,7 +505,7 @@ func TestBitsAreTheSameEverywhere(t *testing.T) {
 		h.Write(encoded(s))
 		h.Write(p.Encode())
 	}
-	if got := fmt.Sprintf("%.8x", h.Sum(nil)); got != "fa8767ec9af4f90d" {
+	if got := fmt.Sprintf("%.8x", h.Sum(nil)); got != "10f740dae8258b10" {
 		t.Errorf("the digest is %s", got)
 	}
 }
