@@ -70,7 +70,7 @@ func NewSum(s Shape) *Sum {
 		summed: s.Summed, reviewed: s.Review != nil,
 	}
 	if s.Tiles != nil {
-		sum.Tiles = tiles.NewSum(s.Tiles.Count())
+		sum.Tiles = s.Tiles.NewSum()
 	}
 	for _, n := range s.Vectors {
 		sum.Vectors = append(sum.Vectors, memory.Make[int64](n))

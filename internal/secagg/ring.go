@@ -1,6 +1,9 @@
 package secagg
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // Values are packed without gaps, lowest bit first, into little-endian 64-bit words. Masked inputs
 // are added in packed form, one word at a time, so a sum needs no more memory than one input.
@@ -99,6 +102,17 @@ func (s Section) pack(dst []byte, numbers []int64) {
 	var word uint64
 	width, used := uint(s.Bits), uint(0)
 	low := uint64(1)<<width - 1
+	// Eight narrow values fill whole bytes, and four of them fit into a word at any offset in a byte.
+	for width <= maxNarrow && len(numbers) >= 64 && len(dst) >= 8*int(width)+8 {
+		for eight := range slices.Chunk(numbers[:64], 8) {
+			first := packFour(eight[:4], width)
+			second := packFour(eight[4:], width)
+			le.PutUint64(dst, first)
+			le.PutUint64(dst[width/2:], second<<(4*(width&1))|first>>(8*(width/2)&63))
+			dst = dst[width:]
+		}
+		numbers = numbers[64:]
+	}
 	for _, x := range numbers {
 		v := uint64(x) & low
 		word |= v << (used & 63)
@@ -113,10 +127,33 @@ func (s Section) pack(dst []byte, numbers []int64) {
 	}
 }
 
+// maxNarrow is the greatest width that pack and unpack handle four values at a time.
+const maxNarrow = 15
+
+func packFour(x []int64, width uint) uint64 {
+	width &= 15
+	low := uint64(1)<<width - 1
+	four := x[:4]
+	return uint64(four[0])&low | uint64(four[1])&low<<width | uint64(four[2])&low<<(2*width) |
+		uint64(four[3])&low<<(3*width)
+}
+
 // unpack fills dst with the values of a packed section, starting at index offset.
 func (s Section) unpack(dst []int64, packed []byte, offset int) {
 	width := uint64(s.Bits)
 	at := uint64(offset) * width
+	if s.Signed && width <= maxNarrow {
+		w := width & 15
+		spare := (64 - w) & 63
+		for ; len(dst) >= 4 && at/8+8 <= uint64(len(packed)) && at%8 <= 4; dst = dst[4:] {
+			four := le.Uint64(packed[at/8:]) >> (at % 8)
+			dst[0] = int64(four<<spare) >> spare
+			dst[1] = int64(four>>w<<spare) >> spare
+			dst[2] = int64(four>>(2*w)<<spare) >> spare
+			dst[3] = int64(four>>(3*w)<<spare) >> spare
+			at += 4 * w
+		}
+	}
 	for i := range dst {
 		word, shift := at/64*8, at%64
 		v := le.Uint64(packed[word:]) >> shift

@@ -23,9 +23,8 @@ type Accumulator struct {
 
 // NewAccumulator returns an empty Accumulator.
 func NewAccumulator(p *Plan) *Accumulator {
-	a := &Accumulator{Sum: NewSum(p.Count()), Plan: p, locks: make([]sync.Mutex, p.Count())}
+	a := &Accumulator{Sum: p.NewSum(), Plan: p, locks: make([]sync.Mutex, p.Count())}
 	for i, t := range p.tiles {
-		a.Sum.totals[i].length = t.Len()
 		if !t.Exact {
 			a.Rounded = append(a.Rounded, i)
 		}

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/encoding/codec"
 	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/encoding/raw"
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/parallel"
 )
 
@@ -23,6 +24,19 @@ type Sum struct{ totals []total }
 
 // NewSum returns an empty sum of the given number of tiles.
 func NewSum(count int) *Sum { return &Sum{make([]total, count)} }
+
+// NewSum is like the function NewSum for the plan's tiles. It allocates their memory at once, which
+// costs the operating system much less than doing so tile by tile.
+func (p *Plan) NewSum() *Sum {
+	s := NewSum(p.Count())
+	all := memory.Make[int64](p.vectors * p.Len())
+	for i := range s.totals {
+		n := p.Tile(i).Len()
+		s.totals[i] = total{length: n, ints: all[:n:n]}
+		all = all[n:]
+	}
+	return s
+}
 
 // Count returns the number of tiles.
 func (s *Sum) Count() int { return len(s.totals) }

@@ -142,10 +142,12 @@ func (t *total) mean(weight float64, dst []float64) {
 // reduced writes the values to dst as multiples of the largest possible power of two. fits is
 // false if they need more than 63 bits. If all are zero, it returns nil.
 func (t *total) reduced(dst []int64) (q []int64, exponent int, fits bool) {
-	var union wide
+	// Negation keeps a number's lowest set bit, and t.ints always fit.
+	var low int64
 	for _, x := range t.ints {
-		union[0] |= magnitude(x)
+		low |= x
 	}
+	union := wide{uint64(low & -low)}
 	for _, w := range t.wides {
 		abs, _ := w.abs()
 		union = wide{union[0] | abs[0], union[1] | abs[1], union[2] | abs[2]}

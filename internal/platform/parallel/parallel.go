@@ -15,6 +15,9 @@ const stepsPerWorker = 8
 // After a failure, higher indexes may be skipped. Each goroutine has its own scratch value from
 // the pool, which may hold data of earlier calls.
 func For[S any](n int, pool *Pool[S], step func(i int, scratch *S) error) error {
+	if n == 0 {
+		return nil
+	}
 	var next atomic.Int64
 	var mu sync.Mutex // guards failed and failure
 	var failure error
