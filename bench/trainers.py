@@ -187,6 +187,7 @@ CASES: dict[str, Callable[[], Case]] = {
 
 
 def serve(name: str) -> None:
+    torch.set_default_device("cuda" if torch.cuda.is_available() else "cpu")
     torch.manual_seed(0)
     case = CASES[name]()
 

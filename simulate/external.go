@@ -96,6 +96,7 @@ func (t *trial) setUpTrainers() error {
 		cfg.Env = slices.Concat(cfg.Env, t.cfg.workerEnv(i))
 		p := trainer.New(cfg)
 		p.Output = t.output(fmt.Sprint("trainer-", len(t.trainers.programs)))
+		p.Workers = t.cfg.Workers
 		p.Nodes, p.Schema, p.Trained = t.names, t.data.Schema, t.trainers.recordMetrics
 		t.trainers.programs = append(t.trainers.programs, p)
 	}

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/trainer"
@@ -124,18 +123,18 @@ func (t *trial) evaluateNodes(
 	return total, nil
 }
 
-// evaluateEach returns the evaluator's results for each node. All workers take nodes in order, and
-// stop after a failure, so the first error is the same for any number of workers.
+// evaluateEach returns the evaluator's results for each node. A node always has the same worker,
+// so an evaluator with state gives repeatable results. Each worker stops at its own first failure,
+// so the first error is the same for any number of workers.
 func (t *trial) evaluateEach(
 	ctx context.Context, round int, params []float32,
 ) ([]trainer.ExactMetrics, error) {
 	each := make([]trainer.ExactMetrics, len(t.names))
 	errs := make([]error, len(each))
-	var next atomic.Int64
 	var workers sync.WaitGroup
-	for _, p := range t.trainers.programs {
+	for first, p := range t.trainers.programs {
 		workers.Go(func() {
-			for node := int(next.Add(1)) - 1; node < len(each); node = int(next.Add(1)) - 1 {
+			for node := first; node < len(each); node += len(t.trainers.programs) {
 				seed := seeds.Derive("choir/evaluate/v1", t.cfg.Seed, t.names[node], uint64(round))
 				errs[node] = t.withSession(p, params, node, uint64(round),
 					func(s *trainer.Session) error {
@@ -145,7 +144,7 @@ func (t *trial) evaluateEach(
 						return err
 					})
 				if errs[node] != nil {
-					next.Store(int64(len(each)))
+					return
 				}
 			}
 		})

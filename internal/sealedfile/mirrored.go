@@ -150,7 +150,9 @@ func (f Mirrored) Overwrite(plain []byte) error {
 		return f.Write(plain)
 	}
 	if err := overwrite(f.Path(), stored); err != nil {
-		return err
+		// The cache may hold new contents that are not on the disk. Read must not take them for saved,
+		// so let it restore the old ones from the spare copy.
+		return errors.Join(err, os.Remove(f.Path()))
 	}
 	if overwrite(f.sparePath(), stored) != nil {
 		return f.writeSpare(stored)

@@ -30,15 +30,16 @@ type modelFile struct {
 	user     *process // the first process that has mapped the file in memory
 }
 
-// memoryShare is the reciprocal of the largest share of the machine's memory that a file in memory
-// may take. Unlike the cache of a file on disk, the kernel cannot evict it.
+// memoryShare is the reciprocal of the largest share of the machine's memory that the workers'
+// files in memory may take. Unlike the cache of a file on disk, the kernel cannot evict them.
 const memoryShare = 8
 
 // share writes the parts of a model file to the spare file, to a new file in memory, or to disk.
 func (p *Program) share(parts [][]byte) (*modelFile, error) {
 	size := sizeOf(parts)
 	f := p.spare.take(size)
-	if f == nil && !p.OnDisk && !p.needsPaths.Load() && size <= p.available()/memoryShare {
+	total := size * int64(max(p.Workers, 1))
+	if f == nil && !p.OnDisk && !p.needsPaths.Load() && total <= p.available()/memoryShare {
 		if file, err := memfile.New(); err == nil {
 			f = &modelFile{File: file, size: size, inMemory: true}
 		}

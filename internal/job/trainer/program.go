@@ -91,6 +91,8 @@ type Program struct {
 	// Nodes lists the names of the simulated nodes in order. Trained is a callback that receives
 	// the trainer's metrics after each training request.
 	Nodes []string
+	// Workers is the number of Programs that an experiment runs, and 0 on a node.
+	Workers int
 	// Indices holds the examples of each of the Nodes if the trainer's own data is partitioned.
 	Indices []Indices
 	// Schema describes the rows of sessions that have no schema, or is nil. Experiments set it,
