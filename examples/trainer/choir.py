@@ -444,11 +444,11 @@ class _KeptFile(_File):
 def _has_room(device: object, model_bytes: int) -> bool:
     """Reports whether a device is a GPU that can spare the memory for a model's copy and a sum of updates.
 
-    They take four times the model's size, and may use a quarter of this worker's share of the free memory.
+    They take four times the model's size, and may use a sixteenth of this worker's share of the free memory.
     """
     if device.type != "cuda":
         return False
-    return 4 * model_bytes <= sys.modules["torch"].cuda.mem_get_info(device)[0] / Task.workers / 4
+    return 4 * model_bytes <= sys.modules["torch"].cuda.mem_get_info(device)[0] / Task.workers / 16
 
 
 class _Mapping:
