@@ -1,6 +1,7 @@
 package shadow
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/kernel"
 	"choir.example/internal/platform/parallel"
 	"choir.example/internal/tiles"
@@ -75,12 +77,19 @@ func advanceTiles(
 }
 
 // tensorLengths returns the number of values in each tensor that lies within the first `trained`
-// bytes of a model file's data. It omits empty tensors.
+// bytes of a model file's data, in the file's order. It omits empty tensors.
 func tensorLengths(file []byte, trained int) (lengths []int) {
-	parts := splitFile(file)
-	for _, part := range parts[min(1, len(parts)):] {
-		if trained -= len(part); trained >= 0 && len(part) > 0 {
-			lengths = append(lengths, len(part)/4)
+	f, err := safetensors.Read(file)
+	if err != nil {
+		return nil
+	}
+	// Each body is a view of the file, so an earlier one has the greater capacity.
+	slices.SortFunc(f.Tensors,
+		func(a, b safetensors.Tensor) int { return cmp.Compare(cap(b.Body), cap(a.Body)) })
+	for _, t := range f.Tensors {
+		trained -= len(t.Body)
+		if trained >= 0 && len(t.Body) > 0 {
+			lengths = append(lengths, len(t.Body)/4)
 		}
 	}
 	return lengths

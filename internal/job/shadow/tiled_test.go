@@ -15,10 +15,13 @@ import (
 // own change, and the biases do not lag at all.
 func TestEachTileFollowsAtItsOwnScale(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
-	network := must(model.MLP(400, 300, 100).Compile())
+	spec := model.MLP(7, 400, 300, 100)
+	spec.Layers[0].Frozen = true // first by name, but last in the file
+	network := must(spec.Compile())
+	trained := network.Tensors()[2:]
 	m := &model.Model{Network: network, Params: network.Initial(1)}
 	var tensors []tiles.Tensor
-	for _, t := range network.Tensors() {
+	for _, t := range trained {
 		tensors = append(tensors, tiles.Tensor{Shape: t.Shape, Values: m.Params[t.Offset:][:t.Len()]})
 	}
 	plan := tiles.NewPlan(tensors, 1, true)
@@ -40,7 +43,7 @@ func TestEachTileFollowsAtItsOwnScale(t *testing.T) {
 		chain = append(chain, difference...)
 	}
 	followed := must(model.DecodeAny(file)).Params
-	for i, tensor := range network.Tensors() {
+	for i, tensor := range trained {
 		var squares float64
 		for k, x := range tensors[i].Values {
 			squares += math.Pow(float64(x-followed[tensor.Offset+k]), 2)
