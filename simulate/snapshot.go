@@ -197,7 +197,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		// The run uses real coordinators and nodes (fidelity: system). They store the model and all
 		// other state themselves, so the snapshot contains no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
-			diffSizes: h.Differences, tails: h.Tails, series: h.Series, newest: h.Newest, tiles: h.Tiles, wraps: h.Wraps}, nil
+			diffSizes: h.Differences, tails: h.Tails, series: h.Series, newest: h.Newest}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, errTorn
 	// Reject a header that lists more node state than the body can hold. The check divides, because
@@ -221,7 +221,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 		clientStates: map[int][][]float32{}, steps: h.Steps, diffSizes: h.Differences,
 		nodeStates: states, strategy: h.Strategy, planned: h.Planned, tails: h.Tails,
-		scheduled: h.Scheduled, series: h.Series, newest: h.Newest}
+		scheduled: h.Scheduled, series: h.Series, newest: h.Newest, tiles: h.Tiles, wraps: h.Wraps}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.clientStates[node] = take(h.Memory)

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
-
-	"choir.example/internal/protocol"
 )
 
 // step identifies how far secure aggregation has progressed in an attempt. It advances with each of
@@ -291,8 +289,7 @@ func (h *history) void(r *RoundVoid) error {
 	case r.Skipped == j.unmasked:
 		return a.errorf(r, "the void round's \"skipped\" flag is wrong; the flag must be set if and "+
 			"only if the round was not charged to the privacy budget")
-	case r.Skipped && h.restored == 0 && !(protocol.DistantNodes.In(h.protocol) &&
-		j.mayFollowEarlyReplies()):
+	case r.Skipped && h.restored == 0 && !j.mayFollowEarlyReplies():
 		return a.errorf(r, "the round is marked as skipped, but there was no restore, and no earlier "+
 			"attempt in which nodes could have sent their unmask replies")
 	}

@@ -218,9 +218,9 @@ func TestLongChainsAreDropped(t *testing.T) {
 				links++
 			}
 		}
-		// Besides the differences, the blobs include the statistics, the model and its shadow (the
-		// rounded copy that nodes train from).
-		if blobs := s.files("c1/blobs/*/*"); links > 10 || len(blobs) > links+3 || len(blobs) < links+2 {
+		// Besides the differences, the blobs include the statistics, the tile plan, the model and its
+		// shadow (the rounded copy that nodes train from).
+		if blobs := s.files("c1/blobs/*/*"); links > 10 || len(blobs) > links+4 || len(blobs) < links+3 {
 			t.Errorf("%d blobs for a chain of %d", len(blobs), links)
 		}
 	})

@@ -24,6 +24,10 @@ const versionTiles = 3
 // their root mean square. Other values with the same root mean square need fewer.
 const stepAtBudget = 1.5
 
+// maxExtraBits limits the precision that a small model gets from its larger budget. The integers
+// thus stay far below the bound at which they would be clamped.
+const maxExtraBits = 6
+
 type tileScratch struct {
 	floats [tiles.Size]float32
 	ints   [tiles.Size]int32
@@ -44,7 +48,7 @@ func advanceTiles(
 		return nil, false
 	}
 	extraBits := 8*float64(Budget(plan.Rounded()))/float64(plan.Rounded()) - 1.75
-	ratio := math.Ldexp(stepAtBudget, -int(max(extraBits, 0)))
+	ratio := math.Ldexp(stepAtBudget, -int(min(max(extraBits, 0), maxExtraBits)))
 	chunks := make([][]byte, len(all))
 	err := parallel.For(len(all), &tileScratches, func(i int, s *tileScratch) error {
 		t := all[i]

@@ -60,3 +60,20 @@ func TestEachTileFollowsAtItsOwnScale(t *testing.T) {
 		t.Error("a truncated difference was accepted")
 	}
 }
+
+// The budget allows such a model hundreds of bits per parameter.
+func TestATinyModelFollows(t *testing.T) {
+	network := must(model.MLP(2, 1).Compile())
+	m := &model.Model{Network: network, Params: make([]float32, network.Size())}
+	plan := tiles.NewPlan([]tiles.Tensor{{Shape: []int{1, 2}}, {Shape: []int{1}}}, 1, false)
+	file := must(m.Encode())
+	copy(m.Params, []float32{3, -2, 8})
+	if _, ok := Advance(file, must(m.Encode()), network, plan); !ok {
+		t.Fatal("there is no difference")
+	}
+	for i, x := range must(model.DecodeAny(file)).Params {
+		if math.Abs(float64(x-m.Params[i])) > 0.1 {
+			t.Errorf("parameter %d is %v; expected about %v", i, x, m.Params[i])
+		}
+	}
+}
