@@ -148,7 +148,8 @@ func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Eac
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
 	if a.plan != nil {
-		return Shape{Tiles: a.plan, Scalars: a.scalarsLen(), WeightCap: a.maxWeight(), Coded: true}
+		return Shape{Tiles: a.plan, Scalars: a.scalarsLen(), WeightCap: a.maxWeight(),
+			Coded: a.padsTiles()}
 	}
 	s := Shape{Scalars: a.scalarsLen(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
 		Summed: mechanism.SharesNoise(a.Privacy), Coded: a.Adaptive, Ballots: a.ballots()}

@@ -50,12 +50,20 @@ func (r Bucketing) Combine(c *Combination) error {
 	rng := rand.New(rand.NewPCG(c.Seed, 0x6275636b657473))
 	order := rng.Perm(len(c.Vectors))
 	inner := *c
-	inner.Vectors, inner.Weights = nil, nil
+	inner.Vectors, inner.Weights, inner.unrounded = nil, nil, nil
 	for len(order) > 0 {
 		bucket := order[:min(r.Size, len(order))]
 		order = order[len(bucket):]
 		inner.Vectors = append(inner.Vectors, roundedMean(pick(c.Vectors, bucket)))
 		inner.Weights = append(inner.Weights, 1)
+		if c.unrounded != nil {
+			mean := make([]float32, len(c.Out))
+			for _, i := range bucket {
+				kernel.Add(mean, mean, c.unrounded[i])
+			}
+			kernel.Scale(mean, 1/float32(len(bucket)))
+			inner.unrounded = append(inner.unrounded, mean)
+		}
 	}
 	return r.Rule.Combine(&inner)
 }

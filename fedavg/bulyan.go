@@ -34,7 +34,7 @@ func (r bulyan) Combine(c *Combination) error {
 		k.remove(best)
 		chosen = append(chosen, best)
 	}
-	meanAroundMedian(pick(c.Vectors, chosen), len(chosen)-2*r.F, c.Out)
+	c.meanAroundMedian(chosen, len(chosen)-2*r.F)
 	return nil
 }
 

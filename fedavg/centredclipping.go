@@ -32,8 +32,8 @@ func (r centredClipping) Combine(c *Combination) error {
 	n := float64(len(c.Vectors))
 	for range cmp.Or(r.Iterations, 1) {
 		lengths := make([]float64, len(c.Vectors))
-		for i, v := range c.Vectors {
-			lengths[i] = distance(c.Out, v)
+		for i := range lengths {
+			lengths[i] = c.distance(i)
 		}
 		shares, total := clipFactors(lengths, c.onGrid(r.Radius)), 0.
 		for i, s := range shares {
@@ -46,7 +46,7 @@ func (r centredClipping) Combine(c *Combination) error {
 		for i, v := range c.Out {
 			c.Out[i] = float64(v * (1 - total))
 		}
-		addWeighted(c.Vectors, shares, c.Out)
+		c.addWeighted(shares)
 	}
 	return nil
 }

@@ -86,8 +86,8 @@ type Work struct {
 	Examples int            // for DP-SGD, a noisy example count that replaces the exact count
 
 	Trainer Trainer // trains an external model; used instead of X and Y
-	// Direct means that the Trainer adds its delta to a sum itself, and passes no parameters back.
-	// The update then lacks its tiles; see Algorithm.AllowsDirect and Sum.AddDirect.
+	// Direct means that the update lacks its tiles, because the Trainer or Client.AddTo adds the delta
+	// straight to a sum; see Algorithm.AllowsDirect and Sum.AddDirect.
 	Direct bool
 	// Spend allows Client.Update to overwrite Work.Global, which saves one model-sized buffer.
 	//

@@ -60,7 +60,7 @@ func norm(v []int32) float64 { return math.Sqrt(dot(v, v)) }
 
 // distance returns the Euclidean distance between v and q. The squared differences are added in a
 // fixed order, so that the result is the same on every processor.
-func distance(v []float64, q []int32) float64 {
+func distance[T int32 | float32](v []float64, q []T) float64 {
 	var s [4]float64
 	for i, x := range q {
 		d := float64(x) - v[i]

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/kernel"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 )
 
@@ -53,6 +54,8 @@ type externalEngine struct {
 	*Client
 	inPlace    bool // whether train stores the delta directly in local.Params; see begin
 	overwrites bool // whether train is sure to fill local.Params before anything reads it
+	// stream, if not nil, rounds the trained parameters as they arrive, instead of local.Params.
+	stream *tiles.Stream
 	// `copied` is a reusable buffer for a copy of the values to be quantised. Without the copy,
 	// quantisation would overwrite its own input.
 	copied []float32
@@ -86,7 +89,8 @@ func (c *externalEngine) begin(w *Work) error {
 	c.overwrites = w.Direct || w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
 	c.inPlace = c.overwrites && w.Tiles == nil
 	c.local.Params = w.Global
-	if !c.inPlace && !w.Direct {
+	c.stream = nil
+	if !c.inPlace && !w.Direct && !c.streams(w) {
 		c.local.Params = memory.Make[float32](c.a.Size())
 	}
 	c.quantised = [][]int32{raw.Ints(c.local.Params)}
@@ -98,6 +102,11 @@ func (c *externalEngine) begin(w *Work) error {
 		c.changed = append(c.changed, model.Range{From: at, To: min(at+externalChunkSize, c.a.Size())})
 	}
 	return nil
+}
+
+// streams reports whether the update needs no copy of the trained parameters.
+func (c *externalEngine) streams(w *Work) bool {
+	return w.Tiles != nil && w.Spend && !w.Direct && c.a.sendsPlainDelta()
 }
 
 // externalChunkSize is the number of parameters that are copied and quantised at a time.
@@ -123,7 +132,14 @@ func (c *externalEngine) train(
 			cfg.Adjust(0, l.Global, local.Shift)
 		}
 	}
+	if w := l.work; c.streams(w) {
+		c.stream = w.Tiles.NewStream(l.Global, c.rounding(0, w))
+	}
 	done.Steps, l.Examples, err = l.work.Trainer.Train(ctx, local, func(at int, trained []float32) {
+		if c.stream != nil {
+			c.stream.Write(trained)
+			return
+		}
 		part := l.Params[at:][:len(trained)]
 		if c.inPlace {
 			kernel.Axpby(part, 1, trained, -1)

@@ -22,10 +22,10 @@ func (flTrust) Combine(c *Combination) error {
 		return fmt.Errorf("the trusted update has %d coordinates; expected %d",
 			len(c.Trusted), len(c.Out))
 	}
-	own := norm(c.Trusted)
+	own := c.trustedNorm()
 	shares, total := make([]float64, len(c.Vectors)), 0.
-	for i, v := range c.Vectors {
-		n, d := norm(v), dot(v, c.Trusted)
+	for i := range shares {
+		n, d := c.norm(i), c.dotTrusted(i)
 		if d <= 0 || n == 0 {
 			continue
 		}
@@ -39,6 +39,6 @@ func (flTrust) Combine(c *Combination) error {
 	for i := range shares {
 		shares[i] /= total
 	}
-	addWeighted(c.Vectors, shares, c.Out)
+	c.addWeighted(shares)
 	return nil
 }

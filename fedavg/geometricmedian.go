@@ -33,7 +33,7 @@ func (geometricMedian) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (r geometricMedian) Combine(c *Combination) error {
 	r.Smoothing = c.onGrid(r.Smoothing)
-	addWeighted(c.Vectors, r.weights(squaredDistances(c.Vectors), len(c.Vectors)), c.Out)
+	c.addWeighted(r.weights(squaredDistances(c.Vectors), len(c.Vectors)))
 	return nil
 }
 

@@ -26,7 +26,7 @@ func (krum) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (r krum) Combine(c *Combination) error {
 	k := newNeighbours(squaredDistances(c.Vectors), len(c.Vectors), r.F)
-	mean(c.Vectors[k.best():][:1], c.Out)
+	c.mean([]int{k.best()})
 	return nil
 }
 
@@ -60,7 +60,7 @@ func (r multiKrum) Combine(c *Combination) error {
 	order := indices(n)
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(k.score(a), k.score(b)) })
 	chosen := order[:cmp.Or(r.Select, n-r.F)]
-	mean(pick(c.Vectors, chosen), c.Out)
+	c.mean(chosen)
 	return nil
 }
 
@@ -133,8 +133,8 @@ func indices(n int) []int {
 }
 
 // pick returns the vectors at the chosen indices.
-func pick(vectors [][]int32, chosen []int) [][]int32 {
-	out := make([][]int32, len(chosen))
+func pick[T int32 | float32](vectors [][]T, chosen []int) [][]T {
+	out := make([][]T, len(chosen))
 	for i, at := range chosen {
 		out[i] = vectors[at]
 	}

@@ -59,7 +59,7 @@ func (a *Algorithm) Counts(round uint64) bool { return a.tally(round) != nil }
 func (a *Algorithm) ShapeIn(round uint64) Shape {
 	s := a.learner(round).shape()
 	s.Sparse = a.Sparse
-	s.Coded = a.Adaptive || s.Tiles != nil
+	s.Coded = s.Coded || a.Adaptive
 	if a.SparseCounts(round) {
 		s.Sparse, s.Coded = true, false
 	}

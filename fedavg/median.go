@@ -18,6 +18,6 @@ func (CoordinateMedian) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (CoordinateMedian) Combine(c *Combination) error {
 	n := len(c.Vectors)
-	meanOfRanks(c.Vectors, (n-1)/2, n/2+1, c.Out)
+	c.meanOfRanks((n-1)/2, n/2+1)
 	return nil
 }

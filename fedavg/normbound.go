@@ -20,13 +20,13 @@ func (normBound) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (r normBound) Combine(c *Combination) error {
 	norms := make([]float64, len(c.Vectors))
-	for i, v := range c.Vectors {
-		norms[i] = norm(v)
+	for i := range norms {
+		norms[i] = c.norm(i)
 	}
 	shares := clipFactors(norms, c.onGrid(r.Norm))
 	for i := range shares {
 		shares[i] /= float64(len(shares))
 	}
-	addWeighted(c.Vectors, shares, c.Out)
+	c.addWeighted(shares)
 	return nil
 }

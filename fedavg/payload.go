@@ -41,8 +41,10 @@ const (
 	// for masked payloads.
 	versionSparse = 6
 	versionCoded  = 8
-	versionTiled  = 11 // Tiles take the place of the vectors, and the rest is as in versionCoded.
-	versionPacked = 9  // The marker for bit packing is followed by the number of bits per coordinate.
+	versionPacked = 9 // The marker for bit packing is followed by the number of bits per coordinate.
+	// Tiles take the place of the vectors. The rest is as in versionCoded, or as without a marker.
+	versionCodedTiles = 11
+	versionTiles      = 12
 )
 
 func versionFor(c Cut, es []model.Evaluation) uint64 {

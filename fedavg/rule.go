@@ -37,9 +37,13 @@ type Combination struct {
 	Out     []float64 // the result, in grid units; initially zero
 	// The `Finer` field is the step size of the configured quantisation grid (Algorithm.Grid)
 	// divided by the step size of this round's grid. 0 is treated as 1. The two grids can differ,
-	// because the adaptive codec changes the grid in each round. A rule's settings always refer to
+	// because tiles and the codec change the grid in each round. A rule's settings always refer to
 	// the configured grid.
 	Finer float64
+
+	// In a round with tiles, these hold Vectors and Trusted before rounding, in grid units.
+	unrounded [][]float32
+	trusted   []float32
 }
 
 // onGrid converts a length from steps of the configured quantisation grid (Algorithm.Grid) to steps

@@ -18,7 +18,7 @@ import (
 // always lies within the range of the values that the nodes sent.
 
 // FitTo adapts the settings to an external model that has running statistics, such as those of
-// BatchNorm. If the strategy or the compression would distort these statistics, FitTo sets
+// BatchNorm. If the strategy, rule or compression would distort these statistics, FitTo sets
 // s.Running so that the statistics are averaged separately. It returns an error if the distortion
 // cannot be avoided.
 //
@@ -28,10 +28,14 @@ func (s *Settings) FitTo(e *model.External) error {
 	defaults := Compression{}.WithDefaults()
 	averages := cmp.Or(s.Strategy.ServerRate, 1) == 1 &&
 		slices.Contains([]string{"", "fedavg", "fedsgd", "fedprox", "scaffold", "fedasync"}, name)
+	separable := s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff"
 	const hint = `, or add "*.running_*" to architecture.personal`
 	switch {
-	case len(running) == 0 || averages && grid.Range == defaults.Range && grid.Bits == defaults.Bits:
-	case s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff":
+	case len(running) == 0:
+	case separable && cmp.Or(s.Robust.Rule, "mean") != "mean":
+		s.Running = running
+	case averages && grid.Range == defaults.Range && grid.Bits == defaults.Bits:
+	case separable:
 		s.Running = running
 	// With these settings, the running statistics must be sent in the model delta rather than
 	// separately. That is safe here. The strategy only averages the deltas, and the quantisation

@@ -48,10 +48,13 @@ func (a *Algorithm) combineGradients(
 		r.scalars = append(r.scalars, a.combineScalar(i, s, each))
 	}
 	if needs.Each {
-		r.Each = toSingles(each, step(0))
+		var err error
+		if r.Each, err = a.toSingles(each, len(global), step(0)); err != nil {
+			return nil, err
+		}
 	}
 	if a.plan != nil {
-		if err := a.serverStepByTile(r, s, c.Spend); err != nil {
+		if err := a.serverStepByTile(r, &c, each, state[needs.State:]); err != nil {
 			return nil, err
 		}
 	} else {
@@ -87,7 +90,8 @@ func (a *Algorithm) checkRound(global []float32, state [][]float32, c *Counted) 
 	if needs.Public && len(a.Public) == 0 {
 		return fmt.Errorf("the strategy requires public inputs, but none were provided")
 	}
-	if a.Trusts() && (c.Trusted == nil || len(c.Trusted.Vectors) != len(s.Vectors)) {
+	if a.Trusts() && (c.Trusted == nil || len(c.Trusted.Vectors) != len(s.Vectors) ||
+		len(c.Trusted.Tiles) != s.tileCount()) {
 		return fmt.Errorf("the robust rule requires a trusted update from the server, but none was " +
 			"provided")
 	}
@@ -115,9 +119,6 @@ func (a *Algorithm) combineVector(
 		}
 		return out, nil
 	}
-	if err := a.CheckCohort(len(each)); err != nil {
-		return nil, err
-	}
 	rc := &Combination{Out: out, Seed: c.Seed}
 	if a.usesAdaptiveSteps() {
 		rc.Finer = a.Grid.Step() / a.GridOf(i).Step()
@@ -128,20 +129,28 @@ func (a *Algorithm) combineVector(
 	if a.Trusts() {
 		rc.Trusted = c.Trusted.Vectors[i]
 	}
+	return out, a.applyRule(rc, i, memory)
+}
+
+// applyRule runs the robust rule on vector i of the updates, and updates the rule's memory.
+func (a *Algorithm) applyRule(rc *Combination, i int, memory [][]float32) error {
+	if err := a.CheckCohort(len(rc.Vectors)); err != nil {
+		return err
+	}
 	if !a.ruleHasMemory() {
-		return out, a.Rule.Combine(rc)
+		return a.Rule.Combine(rc)
 	}
 	rc.Last = make([]float64, 0, len(memory[i]))
 	for _, v := range memory[i] {
 		rc.Last = append(rc.Last, rc.onGrid(float64(v)))
 	}
 	if err := a.Rule.Combine(rc); err != nil {
-		return nil, err
+		return err
 	}
-	for k, v := range out {
+	for k, v := range rc.Out {
 		memory[i][k] = float32(v / rc.onGrid(1))
 	}
-	return out, nil
+	return nil
 }
 
 // combineScalar returns the weighted mean of scalar i over all updates. With a robust aggregation
@@ -159,11 +168,15 @@ func (a *Algorithm) combineScalar(i int, s *Sum, each []Named) float64 {
 }
 
 // toSingles dequantises individual updates for a strategy.
-func toSingles(each []Named, step float64) []Single {
+func (a *Algorithm) toSingles(each []Named, length int, step float64) ([]Single, error) {
 	out := make([]Single, len(each))
 	for i, u := range each {
-		out[i] = Single{Node: u.Node, Weight: u.Weight, Delta: make([]float32, len(u.Vectors[0]))}
-		kernel.FromFixed(out[i].Delta, u.Vectors[0], step)
+		out[i] = Single{Node: u.Node, Weight: u.Weight, Delta: make([]float32, length)}
+		if a.plan == nil {
+			kernel.FromFixed(out[i].Delta, u.Vectors[0], step)
+		} else if err := a.plan.Values(u.Tiles, 0, out[i].Delta); err != nil {
+			return nil, fmt.Errorf("%s: %w", u.Node, err)
+		}
 	}
-	return out
+	return out, nil
 }

@@ -16,11 +16,12 @@ import (
 // Most rounds of gradient training round and sum their updates tile by tile; see package tiles.
 // The others put the whole update on one grid.
 
-// Tiles reports whether a training round can use tiles. Robust rules and clipping need one grid,
-// on which they compare and bound whole updates. Private jobs calibrate their noise to it.
+// Tiles reports whether a training round can use tiles. Clipping needs one grid, on which it bounds
+// whole updates. Noise that is added to the sum, or shared between nodes, is calibrated to that grid.
 func (a *Algorithm) Tiles(round uint64) bool {
-	return (a.Adaptive || a.ownModel) && !a.OneGrid && !a.devices && !a.Counts(round) &&
-		!a.Each() && a.Clip == 0 && !a.Privacy.Protects()
+	_, asynchronous := a.Strategy.(Asynchronous)
+	return !a.OneGrid && !a.devices && !asynchronous && !a.Counts(round) && a.Clip == 0 &&
+		!mechanism.Central(a.Privacy) && !mechanism.SharesNoise(a.Privacy)
 }
 
 // IsOwnModel reports whether the model is a trainer's, or an imported network.
@@ -75,8 +76,12 @@ func (a *Algorithm) CheckTensors(m *model.Model) error {
 	return nil
 }
 
-// CompressesMasked reports whether masked updates are compressed.
-func (a *Algorithm) CompressesMasked() bool { return a.Adaptive && !a.isDeterministic() }
+// CompressesMasked reports whether masked tiles are compressed.
+func (a *Algorithm) CompressesMasked() bool { return a.Adaptive && !a.needsWideLanes() }
+
+// needsWideLanes reports whether an overflow would cost more than a round. In a private job, it
+// wastes privacy budget.
+func (a *Algorithm) needsWideLanes() bool { return a.isDeterministic() || a.Privacy.Protects() }
 
 // isDeterministic reports whether an update may be fully determined by the model and the node's
 // rows. The sum of such updates should not overflow, because the next round would sum them again.
@@ -98,7 +103,7 @@ func (a *Algorithm) Widened(p *tiles.Plan, wraps int) *tiles.Plan {
 // NextPlan returns the plan for the round after a masked round with the plan p, whose sums had the
 // given sizes.
 func (a *Algorithm) NextPlan(p *tiles.Plan, sizes tiles.Sizes) *tiles.Plan {
-	if a.isDeterministic() {
+	if a.needsWideLanes() {
 		return a.Widened(p, 0)
 	}
 	return p.Next(sizes, a.Adaptive)
@@ -127,6 +132,9 @@ func (c *Client) encodeTiles(w *Work) ([][]byte, error) {
 	if w.Direct {
 		return [][]byte{}, nil
 	}
+	if e, ok := c.engine.(*externalEngine); ok && e.stream != nil {
+		return e.stream.Close()
+	}
 	a := c.round
 	l := &c.local
 	vectors := []tiles.Vector{{Values: l.Params, Base: l.Global, Scale: func(from int) float64 {
@@ -151,20 +159,32 @@ func (c *Client) encodeTiles(w *Work) ([][]byte, error) {
 	}
 	var all [][]byte
 	for i, v := range vectors {
-		r := tiles.Rounding{Seed: w.Seed, Residual: c.mirrorResidual(i)}
-		if a.Adaptive && a.plan.IsCompressible() {
-			r.Step = max(a.stepRatio(i), 0x1p-12)
-		}
-		if w.Round <= 1 {
-			r.Step = min(r.Step, firstToRMS)
-		}
-		chunks, err := a.plan.Round(i, v, r)
+		chunks, err := a.plan.Round(i, v, c.rounding(i, w))
 		if err != nil {
 			return nil, fmt.Errorf("vector %d: %w", i, err)
 		}
 		all = append(all, chunks...)
 	}
 	return all, nil
+}
+
+// rounding returns how vector i of an unmasked update is rounded.
+func (c *Client) rounding(i int, w *Work) tiles.Rounding {
+	a := c.round
+	r := tiles.Rounding{Seed: w.Seed, Sparse: a.Sparse, Residual: c.mirrorResidual(i)}
+	if a.Adaptive && a.plan.IsCompressible() {
+		r.Step = max(a.stepRatio(i), 0x1p-12)
+	}
+	if w.Round <= 1 {
+		r.Step = min(r.Step, firstToRMS)
+	}
+	return r
+}
+
+// padsTiles reports whether the size of an update's tiles depends on their values, and so needs
+// padding.
+func (a *Algorithm) padsTiles() bool {
+	return a.Adaptive || a.Sparse || a.plan.Rounded() < a.plan.Len()
 }
 
 // mirrorResidual returns the function that corrects the node's strategy state for the rounding of
@@ -203,14 +223,18 @@ var stepScratches parallel.Pool[stepScratch]
 // serverStepByTile is Algorithm.serverStep for a round with tiles. It sets whole.Next, which takes
 // the place of whole.Global if `spend` is true.
 //
-// Running statistics become the nodes' mean, whatever the strategy.
-func (a *Algorithm) serverStepByTile(whole *Round, s *Sum, spend bool) error {
+// Running statistics become the nodes' mean, or their median under a robust rule, whatever the
+// strategy.
+func (a *Algorithm) serverStepByTile(
+	whole *Round, c *Counted, each []Named, ruleMemory [][]float32,
+) error {
 	all := a.plan.Tiles()
+	s := c.Sum
 	if !a.stepsInBlocks() {
-		return a.serverStepOnWhole(whole, s)
+		return a.serverStepOnWhole(whole, c, each, ruleMemory)
 	}
 	whole.Next = whole.Global
-	if !spend {
+	if !c.Spend {
 		whole.Next = append(memory.Make[float32](len(whole.Global))[:0], whole.Global...)
 	}
 	return parallel.For(len(all), &stepScratches, func(i int, buffers *stepScratch) error {
@@ -237,16 +261,24 @@ func (a *Algorithm) serverStepByTile(whole *Round, s *Sum, spend bool) error {
 	})
 }
 
-// serverStepOnWhole assembles the whole means for a strategy that needs them at once.
-func (a *Algorithm) serverStepOnWhole(r *Round, s *Sum) error {
+// serverStepOnWhole assembles the whole means for a rule or strategy that needs them at once.
+func (a *Algorithm) serverStepOnWhole(
+	r *Round, c *Counted, each []Named, ruleMemory [][]float32,
+) error {
 	all := a.plan.Tiles()
 	r.Next = slices.Clone(r.Global)
 	for vector := range a.plan.Vectors() {
 		mean := make([]float64, len(r.Global))
-		for i, t := range all {
-			s.Tiles.Mean(vector*len(all)+i, s.Weight, mean[t.From:t.To])
-		}
 		r.means = append(r.means, mean)
+		if a.Rule != nil {
+			if err := a.combineTiles(vector, c, each, ruleMemory, mean); err != nil {
+				return err
+			}
+			continue
+		}
+		for i, t := range all {
+			c.Sum.Tiles.Mean(vector*len(all)+i, c.Sum.Weight, mean[t.From:t.To])
+		}
 	}
 	var averaged [][]float32
 	for _, part := range a.runningStats {

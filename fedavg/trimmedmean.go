@@ -16,6 +16,6 @@ func (trimmedMean) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
 func (r trimmedMean) Combine(c *Combination) error {
-	meanOfRanks(c.Vectors, r.F, len(c.Vectors)-r.F, c.Out)
+	c.meanOfRanks(r.F, len(c.Vectors)-r.F)
 	return nil
 }

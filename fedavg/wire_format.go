@@ -13,7 +13,7 @@ type wireFormat struct {
 	sparse bool // zeros are omitted
 	bits   int  // bits per coordinate; 0 means whole bytes
 	coded  bool // integers are entropy-coded and padded; `sparse` and `bits` must then be unset
-	tiled  bool // the update has tiles; `coded` is then true
+	tiled  bool // the update has tiles; `sparse` and `bits` must then be unset
 }
 
 // format returns the wire format that the update's fields select. It uses bit packing only if all
@@ -23,7 +23,7 @@ func (u *Update) format() wireFormat {
 		return wireFormat{sparse: true}
 	}
 	if u.Tiles != nil {
-		return wireFormat{coded: true, tiled: true}
+		return wireFormat{coded: u.Coded, tiled: true}
 	}
 	if u.Coded {
 		return wireFormat{coded: true}
@@ -54,9 +54,12 @@ const (
 
 // write writes the format markers that precede a payload's version.
 func (f wireFormat) write(w *canon.Writer) {
-	if f.tiled {
-		w.Uint(versionTiled)
-	} else if f.coded {
+	switch {
+	case f.tiled && f.coded:
+		w.Uint(versionCodedTiles)
+	case f.tiled:
+		w.Uint(versionTiles)
+	case f.coded:
 		w.Uint(versionCoded)
 	}
 	if f.bits > 0 {
@@ -74,9 +77,13 @@ func readFormat(r *canon.Reader) (f wireFormat) {
 		next := r.Peek(1)
 		return len(next) == 1 && next[0] == version && r.Next(1) != nil
 	}
-	f.tiled = takes(versionTiled)
-	if f.coded = f.tiled || takes(versionCoded); f.coded {
-		return f
+	switch {
+	case takes(versionCodedTiles):
+		return wireFormat{tiled: true, coded: true}
+	case takes(versionTiles):
+		return wireFormat{tiled: true}
+	case takes(versionCoded):
+		return wireFormat{coded: true}
 	}
 	if takes(versionPacked) {
 		if bits := r.Uint(); bits < minBits || bits > maxBits {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
@@ -11,6 +12,7 @@ import (
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
+	"choir.example/internal/tiles"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 )
@@ -31,7 +33,9 @@ func (t *trial) setUpAttack() (err error) {
 	if t.attack == nil {
 		return nil
 	}
-	t.algorithm.OneGrid = true // attacks forge whole vectors of integers
+	if t.masks().On {
+		t.algorithm.OneGrid = true // tiles that wait for their masks cannot be forged
+	}
 	if err := capability.Check(family.Part(t.algorithm.Network.Family()),
 		capability.Setting("fleet.liars", true, capability.Deltas)); err != nil {
 		return err
@@ -70,42 +74,102 @@ func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
 	if len(byzantine) == 0 {
 		return nil
 	}
+	if byzantine[0].Tiles != nil {
+		return t.forgeTiles(number, honest, byzantine)
+	}
 	a := t.algorithm.At(steps)
 	shape := a.Shape()
 	for i := range shape.Vectors {
-		seed := seeds.Derive("choir/forge/v1", t.seed(number), "", uint64(i))
-		r := &attack.Round{Step: a.GridOf(i).Step(), Rand: rand.New(rand.NewPCG(seed, 0)),
-			Sent: make([][]float64, len(byzantine))}
+		r := &attack.Round{Step: a.GridOf(i).Step()}
 		for _, u := range honest {
 			r.Honest = append(r.Honest, u.Vectors[i])
 		}
 		for _, u := range byzantine {
 			r.Own = append(r.Own, u.Vectors[i])
 		}
-		t.attack.Forge(r)
+		if err := t.runAttack(r, number, i, byzantine); err != nil {
+			return err
+		}
 		for k, v := range r.Sent {
-			if v == nil {
-				continue
-			}
-			if len(v) != len(byzantine[k].Vectors[i]) {
-				return fmt.Errorf("%s: the attack produced %d coordinates; expected %d",
-					byzantine[k].Node, len(v),
-					len(byzantine[k].Vectors[i]))
-			}
 			quantise(v, byzantine[k].Vectors[i], a.GridOf(i), shape.ClipSquared)
 		}
 	}
 	return nil
 }
 
-// quantise rounds a vector to the grid and clips it to its bounds. NaN becomes zero.
-func quantise(v []float64, q []int32, grid codec.Grid, clipSquared int64) {
-	limit := float64(grid.Limit())
-	for k, x := range v {
-		if x != x {
-			x = 0
+// runAttack sets r.Sent for vector i of a round's updates.
+func (t *trial) runAttack(r *attack.Round, number, i int, byzantine []fedavg.Named) error {
+	seed := seeds.Derive("choir/forge/v1", t.seed(number), "", uint64(i))
+	r.Rand = rand.New(rand.NewPCG(seed, 0))
+	r.Sent = make([][]float64, len(byzantine))
+	t.attack.Forge(r)
+	for k, v := range r.Sent {
+		if v != nil && len(v) != len(r.Own[k]) {
+			return fmt.Errorf("%s: the attack produced %d coordinates; expected %d",
+				byzantine[k].Node, len(v), len(r.Own[k]))
 		}
-		q[k] = int32(math.RoundToEven(min(max(x, -limit), limit)))
+	}
+	return nil
+}
+
+// forgeTiles is forge for updates with tiles. The attack sees them on one grid, but its result may
+// lie beyond that grid's range.
+func (t *trial) forgeTiles(number int, honest, byzantine []fedavg.Named) error {
+	plan := t.newPlan(t.initialParams())
+	for i := range plan.Vectors() {
+		var values [][]float32
+		for _, u := range slices.Concat(honest, byzantine) {
+			v := make([]float32, plan.Len())
+			if err := plan.Values(u.Tiles, i, v); err != nil {
+				return fmt.Errorf("%s: %w", u.Node, err)
+			}
+			values = append(values, v)
+		}
+		r := &attack.Round{Step: tiles.CommonStep(values)}
+		for k, v := range values {
+			if k < len(honest) {
+				r.Honest = append(r.Honest, tiles.ToGrid(v, r.Step))
+			} else {
+				r.Own = append(r.Own, tiles.ToGrid(v, r.Step))
+			}
+		}
+		if err := t.runAttack(r, number, i, byzantine); err != nil {
+			return err
+		}
+		for k, sent := range r.Sent {
+			if sent == nil {
+				continue
+			}
+			forged := values[len(honest)+k]
+			for at, x := range sent {
+				forged[at] = float32(clamp(x*r.Step, 1<<63))
+			}
+			chunks, err := plan.Round(i, tiles.Vector{Values: forged}, tiles.Rounding{})
+			if err != nil {
+				return err
+			}
+			u := byzantine[k].Update
+			u.Tiles = slices.Concat(u.Tiles[:i*len(chunks)], chunks, u.Tiles[(i+1)*len(chunks):])
+		}
+	}
+	return nil
+}
+
+// clamp limits the magnitude of x. NaN becomes zero.
+func clamp(x, limit float64) float64 {
+	if math.IsNaN(x) {
+		return 0
+	}
+	return min(max(x, -limit), limit)
+}
+
+// quantise rounds a vector to the grid and clips it to its bounds. It does nothing if v is nil.
+func quantise(v []float64, q []int32, grid codec.Grid, clipSquared int64) {
+	if v == nil {
+		return
+	}
+	for k, x := range v {
+		q[k] = int32(math.RoundToEven(clamp(x, float64(grid.Limit()))))
 	}
 	codec.Clip(q, clipSquared)
 }

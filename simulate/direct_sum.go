@@ -8,25 +8,40 @@ import (
 	"choir.example/internal/tiles"
 )
 
-// If nothing needs a trainer's single updates, they go straight into one sum for all workers. The
+// If nothing needs single updates, they go straight into one sum for all workers. The
 // sum and the reported sizes are those of the encoded updates that real nodes send.
 
 // prepareDirectSum sets m.direct and m.total if the round can be summed directly.
 func (e *syncEngine) prepareDirectSum(m *mathRound) error {
 	t := e.trial
-	if t.trainers == nil || m.tiles == nil || t.attack != nil || !t.algorithm.AllowsDirect() {
+	if m.tiles == nil || t.attack != nil || t.strategy != nil || !t.algorithm.AllowsDirect() {
+		return nil
+	}
+	if e.total == nil || e.total.Plan != m.tiles {
+		e.total = tiles.NewAccumulator(m.tiles)
+	}
+	e.total.Sum.Clear()
+	m.total = e.total
+	if t.trainers == nil {
 		return nil
 	}
 	start, err := t.trainers.share(m.start)
 	if err != nil {
 		return err
 	}
-	if e.total == nil || e.total.Plan != m.tiles {
-		e.total = tiles.NewAccumulator(m.tiles)
-	}
-	e.total.Sum.Clear()
-	m.total = e.total.Sum
 	m.direct, err = trainer.NewSum(e.total, start, t.algorithm.Shape().WeightCap)
+	return err
+}
+
+// addDirect is worker.add for an update without its tiles. A trainer has already added those.
+func (w *worker) addDirect(m *mathRound, u *fedavg.Update) (err error) {
+	if w.direct == nil {
+		if w.chunkSizes, err = w.client.AddTo(m.total, u.Weight); err != nil {
+			return err
+		}
+	}
+	bytes, err := w.sum.AddDirect(u, w.chunkSizes)
+	w.trial.sent.Add(int64(bytes))
 	return err
 }
 

@@ -194,7 +194,6 @@ func (w *worker) update(
 			}
 			if w.direct != nil {
 				work.Trainer = directSession{s, w}
-				work.Direct = true
 			}
 			u, err = w.client.Update(ctx, work)
 			state = s.Personal

@@ -170,7 +170,7 @@ func (s *externalStrategy) add(m *mathRound, w *worker, p participant, u *fedavg
 	}
 	if m.tiles == nil {
 		kernel.FromFixed(w.delta, u.Vectors[0], s.trial.algorithm.At(m.steps).GridOf(0).Step())
-	} else if err := m.tiles.Delta(u.Tiles, w.delta); err != nil {
+	} else if err := m.tiles.Values(u.Tiles, 0, w.delta); err != nil {
 		return err
 	}
 	for k, v := range p.assignment.runningStats {

@@ -186,9 +186,9 @@ type mathRound struct {
 	tiles            *tiles.Plan // nil if the updates lie on one grid
 	sizes            tiles.Sizes // the sizes of the tiles in a masked round's sums
 
-	// direct adds the updates' tiles to total. Both are nil if the updates are encoded.
+	// total receives the updates' tiles, unless they are encoded. A trainer's go through direct.
+	total  *tiles.Accumulator
 	direct *trainer.Sum
-	total  *tiles.Sum
 }
 
 // run trains all sampled nodes and aggregates their updates into the next model.
@@ -227,8 +227,8 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
-	if m.direct != nil {
-		sums[0].Tiles = m.total
+	if m.total != nil {
+		sums[0].Tiles = m.total.Sum
 	}
 	c := fedavg.Counted{Sum: sums[0], Fleet: len(t.parts), Seed: m.seed, Round: uint64(m.number)}
 	var err error
@@ -240,7 +240,8 @@ func (m *mathRound) run(
 	c.Sum, c.Each = t.noiseSum(c.Sum, c.Round), m.updates
 	if t.algorithm.Trusts() {
 		work := fedavg.Work{Global: m.global, Shared: m.shared, Steps: m.steps, Round: c.Round,
-			Seed: seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
+			Tiles: m.tiles,
+			Seed:  seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
 		if c.Trusted, err = workers[0].rootUpdate(ctx, work); err != nil {
 			return nil, err
 		}
@@ -340,6 +341,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			Global: m.start, Shared: m.shared, Memory: m.clientStates.get(p.node), X: w.x, Y: w.y,
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
 			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps, Tiles: m.tiles,
+			Direct: m.total != nil,
 		})
 		if mechanism.Central(w.trial.exp.Privacy) &&
 			(errors.Is(err, model.ErrDiverged) || errors.Is(err, model.ErrEmpty)) {
@@ -367,10 +369,8 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 
 // add counts an update's size, and adds the update to the worker's sum and the external strategy.
 func (w *worker) add(m *mathRound, p participant, u *fedavg.Update) error {
-	if w.direct != nil {
-		bytes, err := w.sum.AddDirect(u, w.chunkSizes)
-		w.trial.sent.Add(int64(bytes))
-		return err
+	if m.total != nil {
+		return w.addDirect(m, u)
 	}
 	w.trial.sent.Add(int64(u.Bytes()))
 	if err := w.trial.strategy.add(m, w, p, u); err != nil || w.sum == nil {

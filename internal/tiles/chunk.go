@@ -110,8 +110,12 @@ func (p *Plan) checkTile(i int, d decoded) error {
 	return nil
 }
 
-// Delta writes the first vector of an unmasked update to dst, rounded to float32.
-func (p *Plan) Delta(chunks [][]byte, dst []float32) error {
+// Values writes one vector of an unmasked update to dst, rounded to float32.
+func (p *Plan) Values(chunks [][]byte, vector int, dst []float32) error {
+	if len(chunks) != p.Count() {
+		return errOtherTiles
+	}
+	chunks = chunks[vector*len(p.tiles):]
 	return parallel.For(len(p.tiles), &scratches, func(i int, s *scratch) error {
 		d, err := s.decode(chunks[i])
 		if err := cmp.Or(err, p.checkTile(i, d)); err != nil {

@@ -29,7 +29,9 @@ type Rounding struct {
 	// Step is a tile's step as a multiple of the tile's root mean square. It is at least 2^-12. The
 	// value 0 turns compression off; see PackedBits.
 	Step float64
-	Seed uint64 // for stochastic rounding
+	// Sparse is true if most values are zero. Tiles without compression are then entropy-coded too.
+	Sparse bool
+	Seed   uint64 // for stochastic rounding
 	// Residual, if not nil, receives the rounded minus the exact values of each tile that is not
 	// exact. It is called concurrently, and must not keep the slice.
 	Residual func(from int, residual []float32)
@@ -38,17 +40,22 @@ type Rounding struct {
 // Round encodes the vector with the given index for an unmasked round, and returns one chunk per
 // tile. It does not modify v. The error is a *RangeError.
 func (p *Plan) Round(index int, v Vector, r Rounding) ([][]byte, error) {
+	return roundTiles(p.tiles, index*len(p.tiles), v, r)
+}
+
+// roundTiles encodes consecutive tiles, of which the first has the given number in its update.
+func roundTiles(tiles []Tile, first int, v Vector, r Rounding) ([][]byte, error) {
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[8:], r.Seed)
-	chunks := make([][]byte, len(p.tiles))
-	err := parallel.For(len(p.tiles), &scratches, func(i int, s *scratch) error {
-		t := p.tiles[i]
+	chunks := make([][]byte, len(tiles))
+	err := parallel.For(len(tiles), &scratches, func(i int, s *scratch) error {
+		t := tiles[i]
 		b := binary.AppendUvarint(s.bytes[:0], uint64(t.Len()))
 		var err error
 		if t.Exact {
 			b, err = s.appendExact(b, t, v)
 		} else {
-			s.random.Seed(seedOf(key, forRounding, index*len(p.tiles)+i))
+			s.random.Seed(seedOf(key, forRounding, first+i))
 			b, err = s.appendRounded(b, t, v, r)
 		}
 		s.bytes = b
@@ -67,6 +74,12 @@ func (s *scratch) appendRounded(b []byte, t Tile, v Vector, r Rounding) ([]byte,
 	}
 	var step float64
 	switch {
+	case r.Step == 0 && r.Sparse:
+		level := levelOf(math.Ldexp(1, exponentAbove(top)-PackedBits))
+		step = sizeOf(level)
+		kernel.ToFixed(q, x, 1/step, 1<<PackedBits)
+		b = binary.AppendVarint(append(b, chunkCoded), int64(level))
+		b = entropy.Append(b, q)
 	case r.Step == 0:
 		exponent := max(exponentAbove(top)-PackedBits, finestExponent)
 		step = math.Ldexp(1, exponent)

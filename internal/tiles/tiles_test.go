@@ -233,7 +233,7 @@ func TestSumIsExactInAnyOrder(t *testing.T) {
 			x := normal(r, p.Len(), math.Ldexp(1, r.IntN(spread)-30))
 			chunks := must(p.Round(0, Vector{Values: x}, Rounding{Step: float64(r.IntN(3))}))
 			weight := 1 + r.Int64N(1<<20)
-			if err := p.Delta(chunks, x); err != nil {
+			if err := p.Values(chunks, 0, x); err != nil {
 				t.Fatal(err)
 			}
 			for k := range want {

@@ -17,6 +17,8 @@ type Vector struct {
 	Base   []float32 // nil means zeros
 	// Scale returns the factor for the tile that starts at the given index. nil means 1.
 	Scale func(from int) float64
+
+	offset int // index of Values[0] in the whole vector
 }
 
 // RangeError means that a vector has a value that is not finite, or lies beyond ±2^64.
@@ -40,7 +42,7 @@ func (v Vector) scale(t Tile) float64 {
 // delta writes the tile's values to dst, which may be the same memory as the tile in v.Values. It
 // returns their largest magnitude.
 func (v Vector) delta(t Tile, dst []float32) (top float64, _ error) {
-	copy(dst, v.Values[t.From:t.To])
+	copy(dst, v.Values[t.From-v.offset:t.To-v.offset])
 	if v.Base != nil {
 		kernel.Axpy(dst, -1, v.Base[t.From:t.To])
 	}
@@ -59,7 +61,7 @@ func (v Vector) delta(t Tile, dst []float32) (top float64, _ error) {
 // all of its digits.
 func (v Vector) exactDelta(t Tile, dst []float64) error {
 	scale := v.scale(t)
-	for k, value := range v.Values[t.From:t.To] {
+	for k, value := range v.Values[t.From-v.offset : t.To-v.offset] {
 		x := float64(value)
 		if v.Base != nil {
 			x -= float64(v.Base[t.From+k])

@@ -7,8 +7,8 @@
 //	})
 //
 // Each attack has the same knowledge as the adversary in the paper that introduced it, as
-// documented on its type. Forged updates are rounded to the round's quantisation grid and clipped
-// to its bounds, because a coordinator would reject any other update.
+// documented on its type. Forged updates are rounded, and clipped to the bounds beyond which a
+// coordinator would reject them.
 //
 // To add an attack, write a type that satisfies Attack. Embed Honest for the methods that the
 // attack does not need.

@@ -163,7 +163,7 @@ func (rs *Rounds) nextModel(
 		x, y = p.rootDataset(x, y)
 		counted.Trusted, err = rs.trustedUpdate(ctx, &a, fedavg.Work{
 			Global: global, Shared: a.Shared(kept), X: x, Y: y, Steps: r.Steps, Round: r.Number,
-			Seed: seeds.Derive("choir/trusted/v1", r.Seed, "", r.Number),
+			Seed: seeds.Derive("choir/trusted/v1", r.Seed, "", r.Number), Tiles: a.Plan(),
 		})
 		if err != nil {
 			return nil, rs.stepFailed(ctx, j.Name, r, err)

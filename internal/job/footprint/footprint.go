@@ -101,8 +101,8 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	// parameters, and the other holds a correction that is added to the trainer's gradients.
 	case copies+needs.Scalars > 0:
 		copies += 2
-	// With tiles, the trained parameters do not overwrite the model.
-	case a.Tiles(2):
+	// Masked tiles wait in a copy of the trained parameters.
+	case a.Tiles(2) && mechanism.MasksOf(a.Privacy).On:
 		copies++
 	}
 	// DP-SGD needs six more float32-sized copies of the parameters: one for the gradient of a
@@ -201,6 +201,10 @@ func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	// The coordinator holds all updates, one additional encoded payload, and the result. The result
 	// is in float64, so it is twice the size of an update.
 	bytes = int64(updates+1)*s.update + 2*s.update
+	// Tiles are decoded to floats, and rounded to one grid.
+	if a.Rule != nil && a.Tiles(2) {
+		bytes += 2 * int64(updates) * s.trained
+	}
 	// The updates are combined one block of values at a time. Add 2 MiB for the buffer that holds
 	// the current block of every update.
 	bytes += 2 << 20

@@ -24,6 +24,9 @@ func paidFor(t *choirv1.Task) string {
 	if len(t.Steps) > 0 {
 		tasks += fmt.Sprint(t.Steps)
 	}
+	if len(t.TilesId) > 0 {
+		tasks += fmt.Sprintf(" tiles %x", t.TilesId)
+	}
 	// Include the last day of the job's window in the cache key. An update from an earlier day may
 	// have been trained on rows that have since left the window, so it must not be reused.
 	if t.Day != 0 {
