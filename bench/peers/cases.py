@@ -2,13 +2,8 @@
 
 import os
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
-
-from processes import read
-
-GODEBUG = os.environ.get("GODEBUG", "")
-HAS_SHA = "cpu.sha=off" not in GODEBUG and bool(re.search(r"\b(sha_ni|sha2)\b", read("/proc/cpuinfo")))
 
 IMAGES = Path(os.environ.get("CHOIR_DATA", ""), "fashion-mnist").resolve()
 
@@ -24,6 +19,9 @@ cases:
   masked          the same job with secure aggregation: choir's masks, and Flower's SecAgg+
   jobs            all five
   1m, 25m, 10k    rounds of 10, 3 and 10 clients with so many parameters; speed means all three
+  job-default, 1m-default, ...
+                  a limited or unlimited job, or rounds, with choir's default masks and codec, against
+                  peers without them; defaults means all six
   server, client  kill -9 in the middle of a round; faults means both
   4x50000         rounds of 4 clients with 50,000 parameters, without a goal
 
@@ -46,6 +44,7 @@ class Case:
     learns: bool = False  # the clients train a network, and the whole job is timed
     built_in: bool = False  # choir's nodes train by themselves, and the peers run the NumPy trainer
     masked: bool = False  # the server sees only the sum of the updates
+    default: bool = False  # only choir masks and compresses its updates
     megabits: int = 0  # per second, of the link that all clients share; 0 means no limit
     time_goal: float | None = None  # the most that our round or job may be of the fastest peer's
     memory_goal: float | None = None  # the same for the server's peak memory
@@ -54,20 +53,28 @@ class Case:
 
     @property
     def group(self) -> str:
+        if self.default:
+            return "defaults"
         return "jobs" if self.learns else "faults" if self.victim else "speed"
 
 
-CASES = (
+PLAIN = (
     Case("job", 5, 199_210, learns=True, time_goal=1.0),
     Case("job100", 5, 199_210, learns=True, megabits=100, time_goal=0.55),
     Case("job20", 5, 199_210, learns=True, megabits=20, time_goal=0.18),
     Case("builtin", 5, 199_210, learns=True, built_in=True, time_goal=0.5, fastest=("flower-old",)),
     Case("masked", 5, 199_210, learns=True, masked=True, time_goal=0.5, fastest=("flower",), peers=("flower",)),
-    Case("1m", 10, 1_000_000, time_goal=0.9 if HAS_SHA else 1.0, memory_goal=0.34),
-    Case("25m", 3, 25_000_000, time_goal=0.6, memory_goal=0.21),
-    Case("10k", 10, 10_000, fastest=("flower-old",)),
+    Case("1m", 10, 1_000_000, time_goal=0.5, memory_goal=0.34),
+    Case("25m", 3, 25_000_000, time_goal=0.33, memory_goal=0.21),
+    Case("10k", 10, 10_000, time_goal=1.2, fastest=("flower-old",)),
     Case("server", 3, 10_000, victim="server", peers=SYSTEMS[1:]),
     Case("client", 3, 10_000, victim="n3"),
+)
+DEFAULT_GOALS = {"job": None, "job100": None, "job20": None, "1m": 0.7, "25m": 0.33, "10k": 2.5}
+CASES = PLAIN + tuple(
+    replace(c, name=f"{c.name}-default", default=True, time_goal=DEFAULT_GOALS[c.name], memory_goal=None)
+    for c in PLAIN
+    if c.name in DEFAULT_GOALS
 )
 
 

@@ -1,4 +1,4 @@
-"""choir with its defaults, except that cases without learning send float32, as the peers do."""
+"""choir with its defaults, but most cases go without masks or the codec, as the peers do."""
 
 import json
 import os
@@ -42,11 +42,12 @@ class Choir(System):
 
     def write_job(self, rounds: int) -> None:
         self.run("python3 choir_trainer.py --save first.safetensors")
-        compression = "" if self.case.learns else "compression: {codec: none}\n"
+        compression = "" if self.case.learns or self.case.default else "compression: {codec: none}\n"
+        updates = "masked" if self.case.masked or self.case.default else "plain"
         Path("job.yaml").write_text(
             f"name: bench\nrounds: {rounds}\npublish: none\n{compression}"
             "architecture: {name: external, model: first.safetensors}\n"
-            f"privacy: {{updates: {'masked' if self.case.masked else 'plain'}}}\n"
+            f"privacy: {{updates: {updates}}}\n"
         )
 
     def submit(self) -> None:
