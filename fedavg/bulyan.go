@@ -27,7 +27,7 @@ func (bulyan) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (r bulyan) Combine(c *Combination) error {
 	n := len(c.Vectors)
-	k := newNeighbours(squaredDistances(c.Vectors), n, r.F)
+	k := newNeighbours(c.squaredDistances(), n, r.F)
 	var chosen []int
 	for range n - 2*r.F {
 		best := k.best()

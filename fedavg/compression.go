@@ -14,7 +14,8 @@ type Compression struct {
 	// adaptive (reduces the size of updates and downloads; needs no tuning) or none. Most jobs
 	// without compression settings use adaptive. See docs/explanation/compression.md
 	Codec string `json:"codec,omitempty" yaml:"codec"`
-	// maximum magnitude of a coordinate in rounds with one grid; larger values are clamped. With the
+	// maximum magnitude of a coordinate in rounds with one grid; larger values are clamped. A value
+	// other than the default selects one grid; see docs/explanation/compression.md#one-grid. With the
 	// adaptive codec it applies to the first round, and defaults to 32 unless secure aggregation is
 	// on; default: 4
 	Range float64 `json:"range,omitempty" yaml:"range" usual:"4"`

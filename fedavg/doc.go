@@ -4,7 +4,7 @@
 // [Strategy], such as FedAvg or SCAFFOLD, defines both local training and the server step. A robust
 // [Rule], such as Krum, replaces the mean to tolerate Byzantine nodes.
 //
-// Updates are quantised to integers on a public grid, so sums are exact: the same set of updates
+// Updates are rounded to integers, so sums are exact: the same set of updates
 // gives a bit-identical sum in any order and grouping, on every replica. Floating-point numbers are
 // used only after summation, in the strategy's server step, where + − × ÷ in float64 give the same
 // result on every processor.

@@ -33,7 +33,7 @@ func (geometricMedian) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (r geometricMedian) Combine(c *Combination) error {
 	r.Smoothing = c.onGrid(r.Smoothing)
-	c.addWeighted(r.weights(squaredDistances(c.Vectors), len(c.Vectors)))
+	c.addWeighted(r.weights(c.squaredDistances(), len(c.Vectors)))
 	return nil
 }
 

@@ -25,7 +25,7 @@ func (krum) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
 func (r krum) Combine(c *Combination) error {
-	k := newNeighbours(squaredDistances(c.Vectors), len(c.Vectors), r.F)
+	k := newNeighbours(c.squaredDistances(), len(c.Vectors), r.F)
 	c.mean([]int{k.best()})
 	return nil
 }
@@ -56,7 +56,7 @@ func (multiKrum) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (r multiKrum) Combine(c *Combination) error {
 	n := len(c.Vectors)
-	k := newNeighbours(squaredDistances(c.Vectors), n, r.F)
+	k := newNeighbours(c.squaredDistances(), n, r.F)
 	order := indices(n)
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(k.score(a), k.score(b)) })
 	chosen := order[:cmp.Or(r.Select, n-r.F)]

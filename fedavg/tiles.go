@@ -61,7 +61,7 @@ func (a *Algorithm) CheckPlan(p *tiles.Plan, round uint64) error {
 		return errors.New("the round has tiles, but the job's settings need one grid")
 	case p.Len() != a.Size() || p.Vectors() != 1+a.Strategy.Needs().Vectors:
 		return errors.New("the round's tiles do not match the model")
-	case p.Rotates() && !a.CompressesMasked():
+	case p.Rotates() && (!a.Adaptive || a.needsWideLanes()):
 		return errors.New("the round's tiles are compressed, which the job's settings do not allow")
 	}
 	return nil
@@ -76,8 +76,8 @@ func (a *Algorithm) CheckTensors(m *model.Model) error {
 	return nil
 }
 
-// CompressesMasked reports whether masked tiles are compressed.
-func (a *Algorithm) CompressesMasked() bool { return a.Adaptive && !a.needsWideLanes() }
+// CompressesMasked reports whether masked updates on one grid may be compressed.
+func (a *Algorithm) CompressesMasked() bool { return a.Adaptive && !a.isDeterministic() }
 
 // needsWideLanes reports whether an overflow would cost more than a round. In a private job, it
 // wastes privacy budget.
@@ -107,6 +107,17 @@ func (a *Algorithm) NextPlan(p *tiles.Plan, sizes tiles.Sizes) *tiles.Plan {
 		return a.Widened(p, 0)
 	}
 	return p.Next(sizes, a.Adaptive)
+}
+
+// InTypicalTiles returns the algorithm for estimating the size of masked updates after the first
+// round. It needs no model file, and so assumes that the model consists of a few like matrices.
+func (a *Algorithm) InTypicalTiles() *Algorithm {
+	if !a.Tiles(2) {
+		return a
+	}
+	matrices := slices.Repeat([]tiles.Tensor{{Shape: []int{2, (a.Size() + 7) / 8}}}, 4)
+	p := tiles.NewPlan(matrices, 1+a.Strategy.Needs().Vectors, a.ownModel)
+	return a.InTiles(a.NextPlan(p, slices.Repeat(tiles.Sizes{1}, p.Count())))
 }
 
 // InTiles returns a copy of the algorithm for a round with the given plan, which must have passed

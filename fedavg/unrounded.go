@@ -69,6 +69,27 @@ func (a *Algorithm) combineTiles(
 	return nil
 }
 
+// squaredDistances returns the n×n matrix of squared distances between the vectors. Each includes
+// both vectors' rounding errors, so that a node cannot hide a change below the grid's step.
+func (c *Combination) squaredDistances() []float64 {
+	squared := squaredDistances(c.Vectors)
+	n := len(c.Vectors)
+	for i, values := range c.unrounded {
+		var hidden float64
+		for k, x := range values {
+			d := float64(x) - float64(c.Vectors[i][k])
+			hidden += float64(d * d)
+		}
+		for j := range n {
+			if j != i {
+				squared[i*n+j] += hidden
+				squared[j*n+i] += hidden
+			}
+		}
+	}
+	return squared
+}
+
 // norm returns the Euclidean norm of vector i.
 func (c *Combination) norm(i int) float64 {
 	if c.unrounded == nil {

@@ -174,7 +174,25 @@ func TestAPrivateMaskedJobKeepsWideLanes(t *testing.T) {
 		t.Error("a job without privacy is not compressed")
 	}
 	a.Privacy.Protect = ProtectExample
-	if !a.Tiles(2) || a.CompressesMasked() || a.NextPlan(plan, tiles.Sizes{1}).Rotates() {
+	if !a.Tiles(2) || a.NextPlan(plan, tiles.Sizes{1}).Rotates() {
 		t.Error("a private job has no tiles, or narrow lanes")
+	}
+	if !a.CompressesMasked() {
+		t.Error("on one grid, the updates differ from those of version 7's nodes")
+	}
+}
+
+// The first node matches the large value exactly. The grid rounds all of its other values to zero.
+func TestKrumSeesChangesBelowItsGrid(t *testing.T) {
+	nodes := [][]float32{slices.Repeat([]float32{0.015}, 1000)}
+	for range 6 {
+		nodes = append(nodes, slices.Repeat([]float32{0.001}, 1000))
+	}
+	for _, node := range nodes {
+		node[0] = 1000
+	}
+	s := Settings{Robust: RobustSettings{Rule: "krum", F: 1}}
+	if got := roundWithTiles(t, s, make([]float32, 1000), nodes...); got[1] != 0.001 {
+		t.Errorf("got %v; expected 0.001", got[1])
 	}
 }

@@ -128,8 +128,10 @@ func (p *Plan) wideLane(i int) (valueBits, exponent int) {
 		return digitBits, exactExponent + wrapBits*max(p.wraps-1, 0)
 	case level != noLevel && p.rotates: // a short tile; the range is some thousand times its level
 		return 18, size - 3
-	case level != noLevel:
+	case level != noLevel && p.own && p.Len() < largeModel:
 		return 30, size - 15
+	case level != noLevel:
+		return 26, size - 11
 	case !p.own: // ±32
 		valueBits, exponent = 22, -16
 	case p.Len() < largeModel: // ±32,768

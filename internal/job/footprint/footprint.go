@@ -201,9 +201,10 @@ func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	// The coordinator holds all updates, one additional encoded payload, and the result. The result
 	// is in float64, so it is twice the size of an update.
 	bytes = int64(updates+1)*s.update + 2*s.update
-	// Tiles are decoded to floats, and rounded to one grid.
+	// Tiles are decoded to floats, and rounded to one grid. A Byzantine node can also widen their sum
+	// from 8 to 24 bytes per value.
 	if a.Rule != nil && a.Tiles(2) {
-		bytes += 2 * int64(updates) * s.trained
+		bytes += 2*int64(updates)*s.trained + 4*s.update
 	}
 	// The updates are combined one block of values at a time. Add 2 MiB for the buffer that holds
 	// the current block of every update.

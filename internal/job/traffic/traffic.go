@@ -4,7 +4,6 @@ package traffic
 import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
-	"choir.example/internal/tiles"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -37,10 +36,7 @@ func Of(j jobspec.Job) Cost {
 		c.Up = 3 * int64(j.ShapeIn(2).Vectors[0]) // each count has at most 23 bits
 	}
 	if j.Masks().On {
-		if j.IsExact() {
-			j = j.InTiles(tiles.NewPlan([]tiles.Tensor{{Shape: []int{j.Size()}}},
-				1+j.Strategy.Needs().Vectors, true))
-		}
+		j.Algorithm = j.InTypicalTiles()
 		c.Up, c.UpperBound = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).TypicalBytes(), false
 	}
 	c.First, c.Down, c.Up = c.First+envelopeBytes, c.Down+envelopeBytes, c.Up+envelopeBytes

@@ -183,9 +183,6 @@ func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64
 // allows it (see Rotates).
 func (r Round) TypicalBytes() int64 {
 	r.Steps = make([]int32, len(r.Shape.Vectors))
-	if p := r.Shape.Tiles; p != nil {
-		r.Shape.Tiles = p.Next(slices.Repeat(tiles.Sizes{1}, p.Count()), r.Adaptive)
-	}
 	weight := uint64(min(4096, r.Shape.WeightCap))
 	if r.Tally != nil {
 		weight = 4096

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/traffic"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -22,15 +22,18 @@ func (s *Submission) MasksNote() string {
 	}
 	round := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0)
 	masked := round.TypicalBytes()
-	if j.IsExact() {
-		masked = traffic.Of(j).Up
+	compressed := round.Rotates()
+	if j.Tiles(1) {
+		typical := j.InTypicalTiles()
+		masked = updatecodec.Training(typical, 2).TypicalBytes()
+		compressed = typical.Plan().Rotates()
 	}
 	sent := "with secure aggregation, each node uploads about " + format.Bytes(masked) + " per round"
 	switch plain := j.UpdateBytes(); {
 	case masked < largeUpdateBytes:
 		return ""
-	case j.Adaptive && round.Tally == nil && !round.Rotates() && !j.IsExact():
-		return sent + ", because the codec does not quantise updates if the job uses shared noise or " +
+	case j.Adaptive && round.Tally == nil && !compressed && !j.IsExact():
+		return sent + ", because the codec does not quantise updates if the job is private or " +
 			"takes one full-batch step per round"
 	case j.Counts(1) || j.Schema != nil && len(j.Schema.Tables()) > 0:
 		return sent + ", even if the node has few rows, because masked updates cannot be sparse"
