@@ -25,6 +25,7 @@ import (
 	"choir.example/internal/state"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -55,7 +56,8 @@ type maskedFleet struct {
 
 	mu    sync.Mutex // guards the fields below
 	held  map[sentBy]*updatecodec.PendingUpdate
-	ended map[sentBy]string // the reason why each session ended
+	plans map[uint64]*tiles.Plan // by round
+	ended map[sentBy]string      // the reason why each session ended
 }
 
 type sentBy struct {
@@ -95,7 +97,8 @@ func withMaskedFleet(t *testing.T, coordinators, nodes int, test func(*testing.T
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &maskedFleet{testFederation: startFederation(t, coordinators),
-			held: map[sentBy]*updatecodec.PendingUpdate{}, ended: map[sentBy]string{}}
+			held: map[sentBy]*updatecodec.PendingUpdate{}, ended: map[sentBy]string{},
+			plans: map[uint64]*tiles.Plan{}}
 		var names []string
 		for i := range nodes {
 			names = append(names, fmt.Sprintf("n%02d", i))
@@ -197,7 +200,7 @@ func (f *maskedFleet) sums(j *state.Job, number uint64, groups ...[]*maskedNode)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	e := p.Round(r.Kind, number, 0)
+	e := p.InTiles(f.plans[number]).Round(r.Kind, number, 0)
 	want := fedavg.NewSum(e.Shape)
 	for _, group := range groups {
 		var held []*updatecodec.PendingUpdate
@@ -356,12 +359,20 @@ func (s *maskedSession) work() (*updatecodec.PendingUpdate, jobspec.Job, error) 
 		u.Vectors = append(u.Vectors, make([]int32, length))
 		u.Vectors[len(u.Vectors)-1][0] = int32(s.name[len(s.name)-1]) * 100
 	}
+	if plan := e.Shape.Tiles; plan != nil {
+		delta := make([]float32, plan.Len())
+		delta[0] = float32(s.name[len(s.name)-1]) / 1000
+		if u.Tiles, err = plan.Hold([]tiles.Vector{{Values: delta}}, 1); err != nil {
+			return nil, job, err
+		}
+	}
 	if s.task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		u.Scalars = schemas.Collect(job.Schema, s.rows)
 	}
 	held, err := e.NewPending(u, 1)
 	s.fleet.mu.Lock()
 	defer s.fleet.mu.Unlock()
+	s.fleet.plans[s.task.Key.Round] = e.Shape.Tiles
 	s.fleet.held[sentBy{s.name, s.task.Key.Round}] = held
 	return held, job, err
 }

@@ -19,9 +19,11 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/kernel"
 	"choir.example/internal/protocol"
 	"choir.example/internal/state"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -89,6 +91,15 @@ func (f *streamed) update(i int, top int32) *attack {
 	p := a.payload
 	for k := range p.Vectors[0] {
 		p.Vectors[0][k] = int32((k*7919+i)%3-1) * top
+	}
+	if plan := f.shape.Tiles; plan != nil {
+		delta := make([]float32, plan.Len())
+		kernel.FromFixed(delta, p.Vectors[0], 0x1p-21)
+		var err error
+		if p.Tiles, err = plan.Round(0, tiles.Vector{Values: delta}, tiles.Rounding{}); err != nil {
+			f.t.Fatal(err)
+		}
+		p.Vectors = nil
 	}
 	p.Sparse, p.Bits, p.Coded = f.shape.Sparse, f.shape.Bits, f.shape.Coded
 	p.Scalars = make([]int64, f.shape.Scalars)

@@ -131,6 +131,9 @@ func TestRunningStatisticsTakeTheMedianUnderEveryRule(t *testing.T) {
 	}
 	nodes = append(nodes, []float32{-50, 3.5, 4.5e6, -50})
 	for _, rule := range everyRule() {
+		if rule.Rule == "fltrust" {
+			continue // only trainers have running statistics
+		}
 		s := withRunning()
 		s.Robust = rule
 		got := roundWithTiles(t, s, []float32{0, 0, 1, 0}, nodes...)
@@ -141,9 +144,9 @@ func TestRunningStatisticsTakeTheMedianUnderEveryRule(t *testing.T) {
 }
 
 func TestTilesClampNoChangeOfABuiltInNetwork(t *testing.T) {
-	s := Settings{Architecture: model.Architecture{Name: "linear"},
+	s := Settings{Architecture: model.Architecture{Name: "logistic"},
 		Local: LocalSettings{LearningRate: 100}}
-	a, err := s.Algorithm([]int{1}, 2)
+	a, err := s.Algorithm([]int{1}, 1)
 	if err != nil || !a.Tiles(1) {
 		t.Fatalf("the round has no tiles; error: %v", err)
 	}
@@ -160,10 +163,10 @@ func TestTilesClampNoChangeOfABuiltInNetwork(t *testing.T) {
 	if err != nil || p.Coded || sum.Add(&p.Update) != nil {
 		t.Fatalf("the payload is decoded as %+v, %v", p, err)
 	}
-	// The gradient of each parameter is ±0.5.
+	// The gradient of each parameter is −0.5.
 	next, err := a.Combine(global, nil, Counted{Sum: sum})
-	if err != nil || slices.Max(next) != 50 || slices.Min(next) != -50 {
-		t.Errorf("got %v, %v; expected ±50", next, err)
+	if err != nil || !slices.Equal(next, []float32{50, 50}) {
+		t.Errorf("got %v, %v; expected 50 twice", next, err)
 	}
 }
 

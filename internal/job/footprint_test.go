@@ -47,13 +47,15 @@ func TestEstimatesCoverAllocations(t *testing.T) {
 	}
 	all = append(all, fedavg.Settings{Compression: fedavg.Compression{Codec: "adaptive"}})
 	for _, s := range all {
-		s.Architecture = model.Architecture{Name: "mlp", Hidden: []int{500, 500}}
+		s.Architecture = model.Architecture{Name: "mlp", Hidden: []int{1000, 1000}}
 		s.Local.Clip = 1
 		a, err := s.Algorithm([]int{1}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		slack := int64(a.Size()) // a quarter of a model copy, for fixed-size buffers
+		tiled := a.InTiles(a.NewPlan(nil, a.Network.Initial(1)))
+		// A quarter of a model copy for fixed-size buffers, and each core's buffers for a tile.
+		slack := int64(a.Size() + runtime.GOMAXPROCS(0)<<19)
 		var u *fedavg.Update
 		node := allocated(func() {
 			var shared [][]float32
@@ -61,12 +63,12 @@ func TestEstimatesCoverAllocations(t *testing.T) {
 				shared = a.Shared(a.FirstState())
 			}
 			u = must(must(fedavg.NewClient(a)).Update(t.Context(), fedavg.Work{Spend: true, Round: 1,
-				Global: a.Network.Initial(1), Shared: shared,
+				Global: a.Network.Initial(1), Shared: shared, Tiles: tiled.Plan(),
 				X: []float32{1}, Y: []float32{1}}))
 		})
 		const updates = 6
 		step := allocated(func() {
-			c := fedavg.Counted{Sum: fedavg.NewSum(a.Shape()), Fleet: updates, Round: 1}
+			c := fedavg.Counted{Sum: fedavg.NewSum(tiled.Shape()), Fleet: updates, Round: 1}
 			for i := range updates {
 				if err := c.Sum.Add(u); err != nil {
 					t.Fatal(err)
@@ -75,7 +77,7 @@ func TestEstimatesCoverAllocations(t *testing.T) {
 					c.Each = append(c.Each, fedavg.Named{Node: fmt.Sprint(i), Update: u.Clone()})
 				}
 			}
-			must(a.Combine(a.Network.Initial(1), a.FirstState(), c))
+			must(tiled.Combine(a.Network.Initial(1), a.FirstState(), c))
 		})
 		if n, c := footprint.Node(a, 1), footprint.Coordinator(a, footprint.Plan{Updates: updates}); node > n+slack ||
 			step > c+slack || n > 2*node || c > 2*step {

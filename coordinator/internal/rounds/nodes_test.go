@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/internal/state"
+	"choir.example/internal/tiles"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -62,6 +63,11 @@ func (l *testLeader) update(r *state.Round, weight int64, delta int32) *fedavg.U
 		Evaluations: make([]model.Evaluation, shape.Evaluations)}
 	for _, n := range shape.Vectors {
 		u.Vectors = append(u.Vectors, slices.Repeat([]int32{delta}, n))
+	}
+	if shape.Tiles != nil {
+		values := slices.Repeat([]float32{float32(delta) * 0x1p-21}, shape.Tiles.Len())
+		u.Tiles, err = shape.Tiles.Round(0, tiles.Vector{Values: values}, tiles.Rounding{})
+		l.must(err)
 	}
 	return u
 }

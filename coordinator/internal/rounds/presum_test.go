@@ -13,11 +13,20 @@ import (
 
 // withLargeUpdates opens a round whose updates take nearly a megabyte.
 func withLargeUpdates(t *testing.T, test func(*testLeader, *state.Round, *fedavg.Update)) {
+	withLargeModel(t, fedavg.Compression{}, test)
+}
+
+// narrowGrid sends small values in one byte each.
+var narrowGrid = fedavg.Compression{Range: 8}
+
+func withLargeModel(
+	t *testing.T, c fedavg.Compression, test func(*testLeader, *state.Round, *fedavg.Update),
+) {
 	withLeader(t, "a b c", func(_ *testing.T, l *testLeader) {
 		l.arrive("a b c")
 		spec := l.trainingJob(1, fedavg.Settings{})
 		var err error
-		spec.Algorithm, err = jobspec.Encode(&fedavg.Settings{
+		spec.Algorithm, err = jobspec.Encode(&fedavg.Settings{Compression: c,
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{570, 570}}})
 		l.must(err)
 		l.submit(spec)
@@ -42,7 +51,7 @@ func TestLargeUpdatesShareABatch(t *testing.T) {
 }
 
 func TestSmallUpdatesOfALargeModelShareABatch(t *testing.T) {
-	withLargeUpdates(t, func(l *testLeader, r *state.Round, _ *fedavg.Update) {
+	withLargeModel(t, narrowGrid, func(l *testLeader, r *state.Round, _ *fedavg.Update) {
 		u := l.update(r, 2, 1) // one byte per coordinate
 		l.send(r, "a", u)
 		l.pass(2 * batchIdleDelay)
@@ -54,7 +63,7 @@ func TestSmallUpdatesOfALargeModelShareABatch(t *testing.T) {
 }
 
 func TestSmallUpdatesWaitLessWithSeveralCoordinators(t *testing.T) {
-	withLargeUpdates(t, func(l *testLeader, r *state.Round, _ *fedavg.Update) {
+	withLargeModel(t, narrowGrid, func(l *testLeader, r *state.Round, _ *fedavg.Update) {
 		l.send(r, "a", l.update(r, 2, 1))
 		k := l.Collector(attempt.Of(r.Key(testJob)), nil, false)
 		k.mu.Lock()

@@ -21,7 +21,9 @@ func TestARoundHasTilesOnlyIfItsNodesAndSettingsAllowThem(t *testing.T) {
 		"new nodes":   {protocol.V8, fedavg.Settings{Compression: coded}, true},
 		"an old node": {protocol.V7, fedavg.Settings{Compression: coded}, false},
 		"a robust rule": {protocol.V8,
-			fedavg.Settings{Compression: coded, Robust: fedavg.RobustSettings{Rule: "median"}}, false},
+			fedavg.Settings{Compression: coded, Robust: fedavg.RobustSettings{Rule: "median"}}, true},
+		"no codec": {protocol.V8, fedavg.Settings{}, true},
+		"clipping": {protocol.V8, fedavg.Settings{Privacy: fedavg.Privacy{Clip: 1}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLeader(t, "a b c", func(t *testing.T, l *testLeader) {

@@ -92,6 +92,10 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	case native && s.trained > 0:
 		copies += 2 + optimiserState(a)
 		bytes += activationBytes(a)
+		// Unlike the integers of one grid, tiles do not overwrite the model.
+		if a.Tiles(2) {
+			bytes += s.update
+		}
 		// Training allocates its buffers for the whole network, including any frozen layers. With
 		// frozen layers, it also keeps two extra vectors, each as large as the trained parameters.
 		if frozen > 0 {
