@@ -136,11 +136,15 @@ func (c *curious) ledgers() map[string]*ledger {
 			c.must(err)
 			job = job.ForScalars(p.Scalars, len(o.Candidates))
 		}
-		round := job.Since(h.began).Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
+		tiled := job.InTiles(c.kept.TilePlan("job", o.Round, o.Attempt))
+		round := tiled.Since(h.began).Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
 		for name, payload := range h.plain {
 			p, err := fedavg.DecodePayload(payload)
 			c.must(err)
-			own := fedavg.NewSum(round.Shape)
+			shape := round.Shape
+			shape.Tiles = nil // gradients are no figures
+			p.Tiles = nil
+			own := fedavg.NewSum(shape)
 			c.must(own.Add(&p.Update))
 			for kind, numbers := range figuresOf(round, own) {
 				of(kind).own[name] = append(of(kind).own[name], numbers)
@@ -197,7 +201,7 @@ func figuresOf(round updatecodec.Round, sum *fedavg.Sum) figures {
 	all := figures{}
 	if round.Shape.Review != nil {
 		all["review"] = sum.Scalars[:3*review.Bands] // row counts by age, which are the same in every run
-	} else if len(sum.Vectors) == 0 && len(sum.Scalars) > 0 {
+	} else if len(sum.Vectors) == 0 && round.Shape.Tiles == nil && len(sum.Scalars) > 0 {
 		all["statistics"] = sum.Scalars
 	}
 	if len(sum.Evaluations) > 0 && sum.Evaluations[0].Examples > 0 {

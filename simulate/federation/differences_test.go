@@ -343,7 +343,10 @@ func TestAFailedSumOfDifferencesIsRetried(t *testing.T) {
 		// Wait for the evaluation round by its number. A node misses the step in an earlier round if
 		// the three others have finished it.
 		for _, name := range []string{NodeName(0), NodeName(1)} {
-			cut := sync.OnceFunc(func() { s.lines[name].Cut(time.Minute) })
+			cut := sync.OnceFunc(func() {
+				s.lines[name].Cut(time.Minute)
+				time.Sleep(time.Millisecond) // virtual time passes only once the connections are closed
+			})
 			s.onStep(func(m moment) {
 				if m == (moment{name, "job", 4, "unmask"}) {
 					cut()
