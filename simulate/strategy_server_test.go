@@ -38,6 +38,7 @@ func checkSameRounds(t *testing.T, external, builtin Experiment) {
 		g, w := &got.Series[i], want.Series[i]
 		if builtin.Architecture.IsExternal() && math.Abs(g.Loss-w.Loss) < 1e-6 {
 			g.Loss = w.Loss
+			g.BytesUp = w.BytesUp // exact values have varying lengths
 			g.ModelDigest = w.ModelDigest
 		}
 	}

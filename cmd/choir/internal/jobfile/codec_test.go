@@ -78,8 +78,12 @@ choir.serve({"w": [1], "n.running_var": [1, 1]})`)
 	if job.HasCodec(clipped) || len(clipped.Running) > 0 {
 		t.Errorf("clipped: %+v with running statistics %v", clipped.Compression, clipped.Running)
 	}
-	if _, robust, _ := submitted(t, named+"robust: {rule: median}\n", current); job.HasCodec(robust) {
-		t.Error("a robust rule, which needs one grid, gets the codec")
+	for _, codec := range []string{"adaptive", "none"} {
+		_, robust, _ := submitted(t, named+"robust: {rule: median}\ncompression: {codec: "+codec+"}\n",
+			current)
+		if len(robust.Running) != 1 {
+			t.Errorf("codec %s: a robust rule compares the running statistics", codec)
+		}
 	}
 	for _, release := range []*fedavg.Settings{coded, clipped} {
 		_, next, _ := submitted(t, "start: j\npublish: none\n",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
@@ -144,6 +145,8 @@ func (c *sweepCommand) printResult(
 	if err != nil {
 		return err
 	}
+	// The warnings have named the runs that an attack ruined.
+	failed = slices.DeleteFunc(failed, func(f failedCell) bool { return f.attacked })
 	printFailed(t.Err, failed)
 	if n := len(rejected); n > 0 && n < r.Cells {
 		fmt.Fprintf(t.Err, "skipped %s because of the errors above\n", format.Count(n, "cell"))
@@ -172,6 +175,8 @@ type failedCell struct {
 	Cell   string `json:"cell"`
 	Reason string `json:"reason"`
 	Hint   string `json:"-"` // suggested fix for the failure; may be empty
+
+	attacked bool // see sweep.Failure
 }
 
 // explainFailures annotates each failure with the flag or the line of the experiment file that
@@ -180,7 +185,8 @@ func explainFailures(failures []sweep.Failure, sources []*experimentfile.Source)
 	cells := make([]failedCell, len(failures))
 	for i, f := range failures {
 		err := sources[f.Setup].Explain(f.Err)
-		cells[i] = failedCell{Cell: f.Cell, Reason: err.Error(), Hint: listHint(sources[f.Setup], err)}
+		cells[i] = failedCell{Cell: f.Cell, Reason: err.Error(), Hint: listHint(sources[f.Setup], err),
+			attacked: f.Attacked}
 		if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
 			cells[i].Hint = hinted.Hint
 		}

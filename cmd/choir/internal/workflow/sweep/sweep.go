@@ -19,6 +19,7 @@ import (
 	"runtime"
 	"sync"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/usererr"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
@@ -82,6 +83,8 @@ type Failure struct {
 	Cell  string // name of the run's directory
 	Setup int    // index in Config.Setups
 	Err   error
+	// Attacked is true if the run diverged under a simulated attack, which is a finding.
+	Attacked bool
 }
 
 // Run performs this machine's unfinished runs of a sweep, and writes the report. A failed run does
@@ -149,7 +152,8 @@ func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
 		err := simulate.Check(c.experiment,
 			simulate.RunConfig{Seed: c.seed(), Fidelity: s.cfg.Fidelity, Loader: s.cfg.Loader})
 		if err != nil {
-			s.result.Rejected = append(s.result.Rejected, Failure{c.dir, c.setup, err})
+			s.result.Rejected = append(s.result.Rejected,
+				Failure{Cell: c.dir, Setup: c.setup, Err: err})
 			s.progress.FinishedCells++
 			continue
 		}
@@ -227,11 +231,14 @@ func (s *sweeper) runCell(ctx context.Context, c cell, firstWorker, workers, tot
 			s.result.SnapshotBytes += info.Size()
 		}
 	}
+	failure := Failure{Cell: c.dir, Setup: c.setup, Err: err}
 	if err == nil && diverged {
-		err = errors.New(r.Result.Diverged)
+		liars := c.experiment.Fleet.Liars
+		failure.Err = errors.New(r.Result.Diverged)
+		failure.Attacked = liars.Nodes > 0 || liars.Share > 0 && !setting.IsExplicitZero(liars.Share)
 	}
-	if err != nil {
-		s.result.Failed = append(s.result.Failed, Failure{c.dir, c.setup, err})
+	if failure.Err != nil {
+		s.result.Failed = append(s.result.Failed, failure)
 	}
 }
 
