@@ -211,7 +211,8 @@ def measure(name: str, seeds: int, work: Path) -> None:
     environment = [f"CASE={name}", f"CHOIR_DATA={DATA}", f"PYTHONPATH={os.environ.get('PYTHONPATH', '')}"]
     start = work / f"{name}.safetensors"
     subprocess.run([sys.executable, script, "--save", start], env=os.environ | {"CASE": name}, check=True)
-    for label, codec, updates in ("exact", "none", "plain"), ("plain", "adaptive", "plain"), ("masked", "adaptive", "masked"):
+    encodings = ("exact", "none", "plain"), ("plain", "adaptive", "plain"), ("masked", "adaptive", "masked")
+    for label, codec, updates in encodings:
         experiment = {
             "name": name,
             "rounds": ROUNDS,

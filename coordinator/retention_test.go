@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -84,6 +85,40 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 		train(2) // the last training round and the evaluation
 		f.wait("c1", "finished",
 			func(s *state.State) bool { return s.Jobs["job"].State == state.JobFinished })
+	})
+}
+
+func TestADeletedJobsModelsAreDeletedSoon(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.agreed()
+		nodes := f.enrol("a", "b")
+		spec := testJob(t, 2)
+		spec.KeepModels = 8
+		spec.Publish = jobspec.PublishNone
+		f.submit(spec)
+		f.statistics(nodes)
+		for range 2 {
+			for i, task := range f.tasks(nodes) {
+				nodes[i].answer("c1", task, 1)
+			}
+		}
+		f.wait("c1", "finished", func(s *state.State) bool { return s.Jobs["job"].Ended() })
+		time.Sleep(2 * obsoleteBlobGrace)
+		m := f.member("c1")
+		models := m.replica.State().Jobs["job"].Models()
+		if len(models) < 2 || !m.blobs.Has(models[len(models)-1]) {
+			t.Fatalf("the job has not kept its models: %v", models)
+		}
+		_, err := f.operators().DeleteJob(f.ctx(), &choirv1.DeleteJobRequest{Name: "job"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * obsoleteBlobGrace)
+		if slices.ContainsFunc(models, func(id state.Digest) bool { return m.blobs.Has(id) }) {
+			t.Error("a model is still there")
+		}
 	})
 }
 

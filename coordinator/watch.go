@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/internal/rpc"
@@ -38,6 +39,12 @@ func (c *Coordinator) report(old, now *state.State) {
 	for name, j := range now.Jobs {
 		if was := old.Jobs[name]; was != j {
 			c.reportJob(was, j)
+		}
+	}
+	for name, was := range old.Jobs {
+		if now.Jobs[name] == nil {
+			unused := slices.Concat(was.Models(), idleBlobs(was), []state.Digest{was.Strategy})
+			c.blobKeeper.obsolete.add(c.deps.Now(), unused...)
 		}
 	}
 	for model, rs := range now.Releases {

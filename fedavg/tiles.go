@@ -37,6 +37,12 @@ func (a *Algorithm) NewPlan(external *model.External, params []float32) *tiles.P
 	return tiles.NewPlan(a.tensors(external, params), 1+a.Strategy.Needs().Vectors, a.ownModel)
 }
 
+// RevisedPlan returns the plan p for a round that starts from the given parameters; see
+// tiles.Plan.Revised.
+func (a *Algorithm) RevisedPlan(p *tiles.Plan, external *model.External, params []float32) *tiles.Plan {
+	return p.Revised(a.tensors(external, params))
+}
+
 func (a *Algorithm) tensors(external *model.External, params []float32) (tensors []tiles.Tensor) {
 	if external != nil {
 		types := map[string]tiles.NumberType{"F16": tiles.Float16, "BF16": tiles.BFloat16}

@@ -115,7 +115,7 @@ func (t *trial) runAttack(r *attack.Round, number, i int, byzantine []fedavg.Nam
 // forgeTiles is forge for updates with tiles. The attack sees them on one grid, but its result may
 // lie beyond that grid's range.
 func (t *trial) forgeTiles(number int, honest, byzantine []fedavg.Named) error {
-	plan := t.newPlan(t.initialParams())
+	plan := t.newPlan(t.initialParams()).Matching(byzantine[0].Tiles)
 	for i := range plan.Vectors() {
 		var values [][]float32
 		for _, u := range slices.Concat(honest, byzantine) {

@@ -126,6 +126,8 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	if t.algorithm.Tiles(uint64(number)) {
 		if m.tiles = e.tiles; m.tiles == nil {
 			m.tiles = t.algorithm.Widened(t.newPlan(e.global), 0)
+		} else if m.tiles.NeedsRevision() {
+			m.tiles = t.algorithm.RevisedPlan(m.tiles, t.external(), e.global)
 		}
 	}
 	file, err := e.startFromShadow(m)
@@ -158,10 +160,15 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 
 // newPlan returns the tiles for training a model with the given parameters.
 func (t *trial) newPlan(params []float32) *tiles.Plan {
+	return t.algorithm.NewPlan(t.external(), params)
+}
+
+// external describes a trainer's model. It returns nil for other models.
+func (t *trial) external() *model.External {
 	if t.trainers == nil {
-		return t.algorithm.NewPlan(nil, params)
+		return nil
 	}
-	return t.algorithm.NewPlan(t.trainers.initialParams.External, params)
+	return t.trainers.initialParams.External
 }
 
 // mathRound is the state of one round with the Math fidelity.

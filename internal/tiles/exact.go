@@ -3,6 +3,8 @@ package tiles
 import (
 	"math"
 	"slices"
+
+	"choir.example/internal/encoding/canon"
 )
 
 // The values of a user's own model may have any scale, and some must keep their sign. Rounding
@@ -15,8 +17,9 @@ const (
 	smallVector = 1 << 16
 	// SmallModel is the number of values below which a model is exact as a whole.
 	SmallModel = 1 << 17
-	// A model below largeModel values with at most shallowTensors large tensors may be a linear model
-	// or a set of centroids. Their columns have the scales of the user's features.
+	// Below largeModel values, a tensor must be even, because its rows or columns may have the scales
+	// of the user's features. Larger models are mostly pretrained, and their dead units look the same.
+	// A smaller one with at most shallowTensors large tensors may be linear, or a set of centroids.
 	largeModel     = 1_000_000
 	shallowTensors = 2
 	// maxSpread is the greatest ratio between the scales of two rows or columns of an even tensor.
@@ -45,12 +48,47 @@ func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
 	compressible = matrices != 1
 	shallow := size < largeModel && large <= shallowTensors
 	for i, t := range tensors {
-		if !exact[i] && (size < SmallModel || shallow && !t.isEven()) {
+		if !exact[i] && (size < SmallModel || size < largeModel && !t.isEven()) {
 			exact[i] = true
-			compressible = false
+			compressible = compressible && size >= SmallModel && !shallow
 		}
 	}
 	return exact, compressible
+}
+
+// NeedsRevision reports whether the model's current values can change which tensors are exact. A
+// tensor that starts as zeros shows its scales only once it is trained.
+func (p *Plan) NeedsRevision() bool {
+	return p.own && p.compressible && p.Len() >= SmallModel && p.Len() < largeModel
+}
+
+// Revised returns the plan for a round that starts from the given tensors. That is p itself if the
+// same tensors are exact. A model that is not compressible never becomes so again.
+func (p *Plan) Revised(tensors []Tensor) *Plan {
+	if !p.NeedsRevision() {
+		return p
+	}
+	now := NewPlan(tensors, p.vectors, true)
+	if now.compressible && slices.Equal(now.tiles, p.tiles) {
+		return p
+	}
+	revised := *p
+	revised.tiles = now.tiles
+	revised.compressible = now.compressible
+	revised.rotates = p.rotates && now.compressible
+	return &revised
+}
+
+// Matching returns a copy of the plan whose exact tiles are those of an unmasked update.
+func (p *Plan) Matching(chunks [][]byte) *Plan {
+	matching := *p
+	matching.tiles = slices.Clone(p.tiles)
+	for i := range min(len(p.tiles), len(chunks)) {
+		r := canon.NewReader(chunks[i])
+		r.Uint() // the length
+		matching.tiles[i].Exact = r.Uint() == chunkExact
+	}
+	return &matching
 }
 
 func (t Tensor) len() int {

@@ -50,7 +50,7 @@ const (
 type Tensor struct {
 	Shape []int
 	Type  NumberType
-	// Values holds the tensor of a user's own model as training starts; see exactTensors.
+	// Values holds the tensor of a user's own model as the round starts; see exactTensors.
 	Values []float32
 }
 

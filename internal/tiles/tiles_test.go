@@ -105,11 +105,36 @@ func TestShallowModelsOfUnknownScalesAreExact(t *testing.T) {
 		"centroids":               {[]Tensor{unscaled}, true},
 		"embeddings":              {[]Tensor{padded, even(40, 10)}, false},
 		"a flattened network":     {[]Tensor{even(200_000)}, false},
-		"an adapter":              {[]Tensor{zeros, even(40, 4000), zeros, even(40, 4000)}, false},
+		"an adapter":              {[]Tensor{zeros, even(40, 4000), zeros, even(40, 4000)}, true},
+		"a large adapter":         {slices.Repeat([]Tensor{zeros, even(40, 4000)}, 4), false},
 	} {
 		if got := NewPlan(c.tensors, 1, true).Tile(0).Exact; got != c.want {
 			t.Errorf("%s: exact is %v", name, got)
 		}
+	}
+}
+
+func TestTrainedValuesReviseTheExactTensors(t *testing.T) {
+	zeros := Tensor{Shape: []int{400, 400}, Values: make([]float32, 160_000)}
+	unscaled := even(400, 400)
+	for k := range 400 {
+		unscaled.Values[k] *= 1e-3
+	}
+	deep := func(first Tensor) []Tensor { return []Tensor{first, even(64, 64), even(64, 64)} }
+	p := NewPlan(deep(zeros), 1, true)
+	for i, step := range []struct {
+		first Tensor
+		exact bool
+	}{{zeros, true}, {unscaled, true}, {even(400, 400), false}, {unscaled, true}} {
+		p = p.Revised(deep(step.first)).Next(slices.Repeat(Sizes{1}, p.Count()), true)
+		if p.Tile(0).Exact != step.exact || !p.Rotates() || p.Tile(p.Count()-1).Exact {
+			t.Errorf("round %d: exact is %v, and rotates is %v", i+1, p.Tile(0).Exact, p.Rotates())
+		}
+	}
+
+	shallow := NewPlan([]Tensor{zeros, even(64, 64)}, 1, true)
+	if shallow.Revised([]Tensor{even(400, 400), even(64, 64)}).IsCompressible() {
+		t.Error("a shallow model that started as zeros is compressed")
 	}
 }
 

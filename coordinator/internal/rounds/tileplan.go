@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/internal/state"
 	"choir.example/internal/tiles"
+	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -31,10 +32,17 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	}
 	// A lost plan is made again. The round then has wide lanes.
 	plan, body, err := rs.tilePlan(p, j.Tiles)
-	if err != nil || plan == nil || p.CheckPlan(plan, open.Key.Round) != nil {
-		body = nil
-		if plan, err = rs.firstTilePlan(ctx, p, state.Digest(open.Model)); err != nil {
+	isLost := err != nil || plan == nil || p.CheckPlan(plan, open.Key.Round) != nil
+	if isLost || plan.NeedsRevision() {
+		m, err := rs.modelToPlan(ctx, p, state.Digest(open.Model))
+		if err != nil {
 			return err
+		}
+		if isLost {
+			body = nil
+			plan = p.NewPlan(m.External, m.Params)
+		} else {
+			plan = p.RevisedPlan(plan, m.External, m.Params)
 		}
 	}
 	if body == nil || j.NeedsWideTiles() {
@@ -42,19 +50,21 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	}
 	id := j.Tiles
 	if !bytes.Equal(plan.Encode(), body) || !rs.blobs.Has(id) {
-		id, err = rs.storeTilePlan(ctx, p, plan)
+		if id, err = rs.storeTilePlan(ctx, p, plan); err != nil {
+			return err
+		}
 	}
 	open.Tiles = id[:]
-	return err
+	return nil
 }
 
-// modelPatience is how long the leader tries to load a model for its first tile plan. A new leader
+// modelPatience is how long the leader tries to load a model for a tile plan. A new leader
 // may have to fetch the model from a coordinator that is restarting.
 const modelPatience = time.Minute
 
-func (rs *Rounds) firstTilePlan(
+func (rs *Rounds) modelToPlan(
 	ctx context.Context, p *ParsedJob, id state.Digest,
-) (*tiles.Plan, error) {
+) (*model.Model, error) {
 	deadline := rs.Config.Now().Add(modelPatience)
 	m, err := rs.LoadModel(ctx, id)
 	for err != nil && rs.Config.Now().Before(deadline) {
@@ -69,7 +79,7 @@ func (rs *Rounds) firstTilePlan(
 	if len(m.Params) != p.Network.Size() {
 		return nil, abandonf("model %v does not have the job's architecture", id)
 	}
-	return p.NewPlan(m.External, m.Params), nil
+	return m, nil
 }
 
 // knownPlan is a decoded tile plan with its encoding.
