@@ -111,7 +111,8 @@ func TestADeletedJobsModelsAreDeletedSoon(t *testing.T) {
 		if len(models) < 2 || !m.blobs.Has(models[len(models)-1]) {
 			t.Fatalf("the job has not kept its models: %v", models)
 		}
-		_, err := f.operators().DeleteJob(f.ctx(), &choirv1.DeleteJobRequest{Name: "job"})
+		upkeep := choirv1.NewUpkeepClient(f.connect("c1", f.operator))
+		_, err := upkeep.DeleteJob(f.ctx(), &choirv1.DeleteJobRequest{Name: "job"})
 		if err != nil {
 			t.Fatal(err)
 		}
