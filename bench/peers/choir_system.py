@@ -11,6 +11,9 @@ class Choir(System):
     node_settings = "trainer: {command: [python3, choir_trainer.py]}\n"
 
     def deploy(self, rounds: int) -> None:
+        node_settings = self.node_settings
+        if self.case.default and not self.case.learns:
+            node_settings = node_settings.replace("choir_trainer.py", "choir_trainer.py, --rounded")
         Path("choir").symlink_to(os.environ["CHOIR"])
         Path("passphrase").touch(0o600)
         Path("passphrase").write_text("many voices, one song\n")
@@ -32,7 +35,7 @@ class Choir(System):
         for i, n in enumerate(self.clients):
             Path(f"{n}.yaml").write_text(
                 f"name: {n}\ndir: {n}\nhttp: 127.0.0.1:{10000 + i}\nhealth: 127.0.0.1:{11000 + i}\n"
-                + self.node_settings
+                + node_settings
             )
             self.run(f"./choir token create --out {n}.token")
             self.start(n, f"./choir node --config {n}.yaml", f"--join-file {n}.token")

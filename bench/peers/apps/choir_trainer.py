@@ -11,7 +11,7 @@ import work
 @choir.trainer
 def train(model: Any, rows: Any, task: Any) -> int:
     weights = np.asarray(model["w"])
-    weights[:] = work.train(weights)
+    weights[:] = work.train(weights, task.round - 1) if "--rounded" in sys.argv else work.train(weights)
     return 1
 
 

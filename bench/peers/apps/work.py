@@ -17,10 +17,11 @@ def first() -> np.ndarray:
     return weights
 
 
-def train(weights: np.ndarray) -> np.ndarray:
-    """Logs which model arrived, and returns it plus a constant."""
+def train(weights: np.ndarray, model: int | None = None) -> np.ndarray:
+    """Logs which model arrived, and returns it plus a constant. A rounded model needs its number."""
     trial, client = Path(os.environ["TRIAL"]), os.environ["ROLE"]
-    model = round(float(weights[0]) / STEP)
+    if model is None:
+        model = round(float(weights[0]) / STEP)
     with (trial / "trainings").open("a") as log:
         log.write(f"{client} {model} {time.monotonic()}\n")
     while model == 1 and (trial / "hold").exists():
