@@ -62,6 +62,7 @@ choir.serve({**{name: [0.] * 70_000 for name in "abc"}, "small": [1.] * 4})`)
 
 // The CPU takes the place of a GPU. The third node's steps are too fine for an exact sum in
 // float64, and the fourth node's lie below the protocol's range. The last node's values are ties.
+// The model is large, because a smaller one's constant tensors would be exact.
 func TestSumOnTheDeviceEqualsEncodedUpdates(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -71,7 +72,7 @@ func TestSumOnTheDeviceEqualsEncodedUpdates(t *testing.T) {
 import choir, torch
 choir._has_room = lambda device, size: True
 net = torch.nn.Module()
-net.register_buffer("conv", torch.zeros(70, 40, 7, 7).to(memory_format=torch.channels_last))
+net.register_buffer("conv", torch.zeros(520, 40, 7, 7).to(memory_format=torch.channels_last))
 net.register_buffer("brain", torch.zeros(90, 100, dtype=torch.bfloat16))
 for name, shape in {"frozen": (64, 64), "small": (9,), "own": (2,)}.items():
     net.register_buffer(name, torch.ones(shape))
@@ -110,7 +111,7 @@ func TestALostSumFailsTheRound(t *testing.T) {
 import choir
 choir._REQUESTS["train"] = lambda *args: ({"examples": 1, "summed_weight": 1}, b"")
 choir._REQUESTS["sum"] = lambda *args: choir.os._exit(0)
-choir.serve({name: [0.] * 70_000 for name in "abc"})`)
+choir.serve({name: [0., 1.] * 35_000 for name in "abc"})`)
 	if _, err := Run(t.Context(), x, RunConfig{Workers: 1}); err == nil ||
 		!strings.Contains(err.Error(), "the process exited") {
 		t.Errorf("got %v", err)
