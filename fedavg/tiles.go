@@ -188,8 +188,9 @@ func (c *Client) encodeTiles(w *Work) ([][]byte, error) {
 // rounding returns how vector i of an unmasked update is rounded.
 func (c *Client) rounding(i int, w *Work) tiles.Rounding {
 	a := c.round
-	r := tiles.Rounding{Seed: w.Seed, Sparse: a.Sparse, Residual: c.mirrorResidual(i)}
+	r := tiles.Rounding{Seed: w.Seed, Sparse: a.Sparse}
 	if a.Adaptive && a.plan.IsCompressible() {
+		r.Residual = c.mirrorResidual(i)
 		r.Step = max(a.stepRatio(i), 0x1p-12)
 	}
 	if w.Round <= 1 {

@@ -68,7 +68,10 @@ func TestFidelitiesAgreeOnRotatedKinds(t *testing.T) {
 			sameModels(t, x, RunConfig{Seed: 5, Workers: 2})
 			_, rotated := digests(t, x, RunConfig{Seed: 5})
 			x.Compression.Codec = ""
-			if _, exact := digests(t, x, RunConfig{Seed: 5}); rotated.BytesUp > exact.BytesUp*3/4 {
+			_, exact := digests(t, x, RunConfig{Seed: 5})
+			// A private job keeps wide lanes, because an overflow would waste its budget.
+			if x.Privacy.Protects() && rotated.BytesUp != exact.BytesUp ||
+				!x.Privacy.Protects() && rotated.BytesUp > exact.BytesUp*3/4 {
 				t.Errorf("%d bytes up, and %d without the codec", rotated.BytesUp, exact.BytesUp)
 			}
 		})
