@@ -340,7 +340,9 @@ func TestChainResumes(t *testing.T) {
 		s.StopNode(NodeName(2)) // so that the round needs the far node
 		time.AfterFunc(slowline.TransferTime(chain*2/3, 64),
 			func() { s.restart(far, true, 2*time.Second) })
-		if _, down, _ := j.round(2); down < chain || down > chain*13/10 {
+		// Depending on where the restart falls in a chunk, it costs 16 to 39 kB. Starting from scratch
+		// would cost another two thirds of the chain.
+		if _, down, _ := j.round(2); down < chain || down > chain+45_000 {
 			t.Errorf("%d bytes for a chain of %d", down, chain)
 		}
 		s.restart(NodeName(2), false, 0)
