@@ -86,7 +86,7 @@ func (c *externalEngine) begin(w *Work) error {
 		return model.ErrExternal
 	}
 	needs := c.a.Strategy.Needs()
-	c.overwrites = w.Direct || w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
+	c.overwrites = w.Direct || c.streams(w) || w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
 	c.inPlace = c.overwrites && w.Tiles == nil
 	c.local.Params = w.Global
 	c.stream = nil
@@ -106,7 +106,7 @@ func (c *externalEngine) begin(w *Work) error {
 
 // streams reports whether the update needs no copy of the trained parameters.
 func (c *externalEngine) streams(w *Work) bool {
-	return w.Tiles != nil && w.Spend && !w.Direct && c.a.sendsPlainDelta()
+	return w.Tiles != nil && !w.Direct && c.a.sendsPlainDelta()
 }
 
 // externalChunkSize is the number of parameters that are copied and quantised at a time.
