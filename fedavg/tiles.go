@@ -144,6 +144,10 @@ func (a *Algorithm) Plan() *tiles.Plan { return a.plan }
 // models make most of their progress in that round.
 const firstToRMS = 1.0 / 256
 
+// builtInToRMS replaces stepToRMS in the tiles of a built-in network. Its quiet tiles get finer steps
+// than on one grid, and would otherwise make its updates an eighth larger.
+const builtInToRMS = 4.5
+
 // encodeTiles is Client.encode for a round with tiles. It leaves the global model unchanged.
 func (c *Client) encodeTiles(w *Work) ([][]byte, error) {
 	if w.Direct {
@@ -192,6 +196,9 @@ func (c *Client) rounding(i int, w *Work) tiles.Rounding {
 	if a.Adaptive && a.plan.IsCompressible() {
 		r.Residual = c.mirrorResidual(i)
 		r.Step = max(a.stepRatio(i), 0x1p-12)
+	}
+	if r.Step == stepToRMS && !a.ownModel {
+		r.Step = builtInToRMS
 	}
 	if w.Round <= 1 {
 		r.Step = min(r.Step, firstToRMS)
