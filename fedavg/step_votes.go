@@ -19,6 +19,10 @@ import (
 // the encoding takes about 0.85 bits per parameter.
 const stepToRMS = 4
 
+// builtInToRMS is the coarsest step in the tiles of a built-in network. Its quiet tiles get finer
+// steps than on one grid, so stepToRMS would make its updates an eighth larger.
+const builtInToRMS = 4.5
+
 // Finer step sizes for special cases, as multiples of the vector's root mean square.
 const (
 	// mirroredToRMS is the relative step size for a vector that a node both sends in its update and
@@ -89,7 +93,11 @@ func (a *Algorithm) choices(i int) (ballotChoices, int32) {
 // stepRatio returns the preferred step size of the i-th vector, as a multiple of the vector's root
 // mean square.
 func (a *Algorithm) stepRatio(i int) float64 {
-	ratio := stepToRMS * min(1, float64(a.Size())/largeModelParams)
+	coarsest := float64(stepToRMS)
+	if a.plan != nil && !a.ownModel {
+		coarsest = builtInToRMS
+	}
+	ratio := min(coarsest, stepToRMS*float64(a.Size())/largeModelParams)
 	if a.Privacy.Protects() {
 		ratio = min(ratio, noisedToRMS)
 	}

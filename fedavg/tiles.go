@@ -122,7 +122,11 @@ func (a *Algorithm) InTypicalTiles() *Algorithm {
 		return a
 	}
 	matrices := slices.Repeat([]tiles.Tensor{{Shape: []int{2, (a.Size() + 7) / 8}}}, 4)
-	p := tiles.NewPlan(matrices, 1+a.Strategy.Needs().Vectors, a.ownModel)
+	return a.InLaterRound(tiles.NewPlan(matrices, 1+a.Strategy.Needs().Vectors, a.ownModel))
+}
+
+// InLaterRound is like InTypicalTiles for a known first plan.
+func (a *Algorithm) InLaterRound(p *tiles.Plan) *Algorithm {
 	return a.InTiles(a.NextPlan(p, slices.Repeat(tiles.Sizes{1}, p.Count())))
 }
 
@@ -143,10 +147,6 @@ func (a *Algorithm) Plan() *tiles.Plan { return a.plan }
 // firstToRMS is the step of a job's first updates, as a multiple of a tile's root mean square. Many
 // models make most of their progress in that round.
 const firstToRMS = 1.0 / 256
-
-// builtInToRMS replaces stepToRMS in the tiles of a built-in network. Its quiet tiles get finer steps
-// than on one grid, and would otherwise make its updates an eighth larger.
-const builtInToRMS = 4.5
 
 // encodeTiles is Client.encode for a round with tiles. It leaves the global model unchanged.
 func (c *Client) encodeTiles(w *Work) ([][]byte, error) {
@@ -196,9 +196,6 @@ func (c *Client) rounding(i int, w *Work) tiles.Rounding {
 	if a.Adaptive && a.plan.IsCompressible() {
 		r.Residual = c.mirrorResidual(i)
 		r.Step = max(a.stepRatio(i), 0x1p-12)
-	}
-	if r.Step == stepToRMS && !a.ownModel {
-		r.Step = builtInToRMS
 	}
 	if w.Round <= 1 {
 		r.Step = min(r.Step, firstToRMS)

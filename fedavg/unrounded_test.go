@@ -199,3 +199,18 @@ func TestKrumSeesChangesBelowItsGrid(t *testing.T) {
 		t.Errorf("got %v; expected 0.001", got[1])
 	}
 }
+
+func TestEstimatesCompressAllButSmallModels(t *testing.T) {
+	for size, want := range map[int]bool{100_000: false, 500_000: true, 2_000_000: true} {
+		s := Settings{Compression: Compression{Codec: CodecAdaptive}}
+		s.Architecture = model.Architecture{Loss: "softmax",
+			Layers: []model.LayerSpec{{Kind: "external", Units: 2, Dim: size}}}
+		a, err := s.Algorithm([]int{1}, 2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := a.InTypicalTiles().Plan().Rotates(); got != want {
+			t.Errorf("%d parameters: compressed is %v", size, got)
+		}
+	}
+}

@@ -99,7 +99,11 @@ func (*secureAggregator) needsAllUpdates() bool { return true }
 func (c *secureAggregator) updateBytes() int64 {
 	// Use the size of an update in round 2. Round 1 is not typical, because some models send counts
 	// in it instead of parameter changes.
-	return updatecodec.Training(c.algorithm.InTypicalTiles(), 2).TypicalBytes()
+	a := c.algorithm
+	if a.Tiles(2) {
+		a = a.InLaterRound(c.newPlan(c.initialParams()))
+	}
+	return updatecodec.Training(a, 2).TypicalBytes()
 }
 
 func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {

@@ -102,7 +102,10 @@ func (t Tensor) len() int {
 // isEven reports whether a tensor's values show that its rows and columns have like scales. A
 // constant tensor shows nothing. Rows and columns of zeros, such as padding, do not count.
 func (t Tensor) isEven() bool {
-	if len(t.Values) == 0 || slices.Min(t.Values) == slices.Max(t.Values) {
+	if t.Values == nil { // the tensor only serves an estimate
+		return true
+	}
+	if slices.Min(t.Values) == slices.Max(t.Values) {
 		return false
 	}
 	rows := make([]float64, t.Shape[0])

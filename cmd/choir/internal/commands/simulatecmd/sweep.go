@@ -38,8 +38,8 @@ func (sweepCommand) Help() string {
 After an interruption, run the same command again: finished cells are skipped and interrupted cells
 resume. If their data, initial model or code have changed, the sweep lists the changed files and
 runs nothing; see --allow-changed-code. Cells with invalid settings are reported before the first
-cell starts. Invalid cells and cells that diverge do not stop the sweep, but the exit code is 1.
-choir simulate report shows the results at any time.
+cell starts. Invalid cells and cells that diverge do not stop the sweep, but the exit code is 1,
+unless a simulated attack made them diverge. choir simulate report shows the results at any time.
 
 Each cell's directory has the files of choir simulate run --out. If you repeat a sweep with more
 rounds, the new cells continue from the snapshots of the shorter ones, which are kept.
