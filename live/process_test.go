@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -56,7 +57,8 @@ func spawn(t testing.TB, name, dir string, env []string, args ...string) *proces
 func spawnAs(t testing.TB, name, dir string, env []string, as syscall.SysProcAttr,
 	args ...string) *process {
 	t.Helper()
-	as.Setpgid, as.Pdeathsig = true, syscall.SIGKILL
+	as.Setsid = true
+	as.Pdeathsig = syscall.SIGKILL
 	p := &process{name: name, cmd: exec.Command(args[0], args[1:]...), log: &tail{},
 		done: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = dir, env, p.log, p.log, &as
@@ -70,6 +72,7 @@ func spawnAs(t testing.TB, name, dir string, env []string, as syscall.SysProcAtt
 	}()
 	t.Cleanup(func() {
 		p.kill()
+		p.killOrphans()
 		if t.Failed() {
 			t.Logf("--- %s (%s)\n%s", name, strings.Join(args[1:], " "), last(p.log.String(), 60))
 		}
@@ -90,6 +93,27 @@ func (p *process) kill() {
 		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	}
 	<-p.done
+}
+
+// killOrphans ends all that is left of the process's session. A trainer has a process group of its
+// own, and outlives a killed node until it reads its input. If it is still starting, it can write
+// to the test's directory while that is being removed.
+func (p *process) killOrphans() {
+	session := strconv.Itoa(p.cmd.Process.Pid)
+	for found := true; found; {
+		found = false
+		paths, _ := filepath.Glob("/proc/[0-9]*/stat")
+		for _, path := range paths {
+			stat, _ := os.ReadFile(path) // the process may have exited
+			// The name in parentheses is followed by the state, parent, group and session.
+			fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+			if len(fields) < 4 || fields[3] != session || fields[0] == "Z" {
+				continue
+			}
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+			found = syscall.Kill(pid, syscall.SIGKILL) == nil || found
+		}
+	}
 }
 
 // stop is the equivalent of `kill`. It returns the exit code, and fails the test if the process
