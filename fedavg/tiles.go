@@ -40,6 +40,9 @@ func (a *Algorithm) NewPlan(external *model.External, params []float32) *tiles.P
 // RevisedPlan returns the plan p for a round that starts from the given parameters; see
 // tiles.Plan.Revised.
 func (a *Algorithm) RevisedPlan(p *tiles.Plan, external *model.External, params []float32) *tiles.Plan {
+	if !p.NeedsRevision() {
+		return p
+	}
 	return p.Revised(a.tensors(external, params))
 }
 

@@ -126,8 +126,6 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	if t.algorithm.Tiles(uint64(number)) {
 		if m.tiles = e.tiles; m.tiles == nil {
 			m.tiles = t.algorithm.Widened(t.newPlan(e.global), 0)
-		} else if m.tiles.NeedsRevision() {
-			m.tiles = t.algorithm.RevisedPlan(m.tiles, t.external(), e.global)
 		}
 	}
 	file, err := e.startFromShadow(m)
@@ -152,10 +150,13 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	e.global, e.steps = next, m.nextSteps
 	e.tiles = m.tiles
 	e.wraps = 0
-	if m.sizes != nil {
-		e.tiles = t.algorithm.NextPlan(m.tiles, m.sizes)
+	if e.tiles != nil {
+		e.tiles = t.algorithm.RevisedPlan(e.tiles, t.external(), e.global)
 	}
-	return len(plan.counted()), e.updateShadow(number, file, m.tiles)
+	if m.sizes != nil {
+		e.tiles = t.algorithm.NextPlan(e.tiles, m.sizes)
+	}
+	return len(plan.counted()), e.updateShadow(number, file, e.tiles)
 }
 
 // newPlan returns the tiles for training a model with the given parameters.

@@ -39,11 +39,11 @@ func (j *Job) closeTiles(r *Round, c *choirv1.CloseRound) error {
 	switch {
 	case err != nil:
 		return err
-	case !next.IsZero() && (r.Tiles.IsZero() || r.Masks == nil):
-		return fmt.Errorf("%w: only a masked round with tiles can set the next round's", ErrFormat)
+	case !next.IsZero() && r.Tiles.IsZero():
+		return fmt.Errorf("%w: only a round with tiles can set the next round's", ErrFormat)
 	case r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !j.Tiles.IsZero():
 		j.Tiles = cmp.Or(next, j.Tiles)
-		j.Widens = next.IsZero() || r.Masks.failed()
+		j.Widens = next.IsZero() || r.Masks == nil || r.Masks.failed()
 		j.Wraps = 0
 	}
 	if !r.Tiles.IsZero() && r.Masks == nil && len(c.Steps) == 0 {

@@ -17,9 +17,8 @@ const (
 	smallVector = 1 << 16
 	// SmallModel is the number of values below which a model is exact as a whole.
 	SmallModel = 1 << 17
-	// Below largeModel values, a tensor must be even, because its rows or columns may have the scales
-	// of the user's features. Larger models are mostly pretrained, and their dead units look the same.
-	// A smaller one with at most shallowTensors large tensors may be linear, or a set of centroids.
+	// A model below largeModel values with at most shallowTensors large tensors may be linear, or a
+	// set of centroids. So may a vector of zeros in it.
 	largeModel     = 1_000_000
 	shallowTensors = 2
 	// maxSpread is the greatest ratio between the scales of two rows or columns of an even tensor.
@@ -31,36 +30,41 @@ const (
 //
 // A network has at least two matrices. A model with only one is linear or a set of centroids, for
 // which an update is the answer itself, not a small step. Noise would stay in the result.
+//
+// A matrix must also be even. Otherwise its small rows or columns may multiply large features, and
+// the noise that suits the others would ruin them. A pretrained network's dead units look the same,
+// and cannot be told apart.
 func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
 	exact = make([]bool, len(tensors))
 	var size, large, matrices int
 	for i, t := range tensors {
-		isVector := t.len() <= 1 || slices.Contains(t.Shape, t.len())
-		exact[i] = t.len() < smallTensor || isVector && t.len() < smallVector
+		exact[i] = t.len() < smallTensor || t.isVector() && t.len() < smallVector
 		size += t.len()
 		if !exact[i] {
 			large++
 		}
-		if !isVector {
+		if !t.isVector() {
 			matrices++
 		}
+	}
+	if size < SmallModel {
+		return slices.Repeat([]bool{true}, len(tensors)), false
 	}
 	compressible = matrices != 1
 	shallow := size < largeModel && large <= shallowTensors
 	for i, t := range tensors {
-		if !exact[i] && (size < SmallModel || size < largeModel && !t.isEven()) {
+		isFlattened := t.isVector() && size >= largeModel
+		if !exact[i] && !isFlattened && !t.isEven() {
 			exact[i] = true
-			compressible = compressible && size >= SmallModel && !shallow
+			compressible = compressible && !shallow
 		}
 	}
 	return exact, compressible
 }
 
-// NeedsRevision reports whether the model's current values can change which tensors are exact. A
-// tensor that starts as zeros shows its scales only once it is trained.
-func (p *Plan) NeedsRevision() bool {
-	return p.own && p.compressible && p.Len() >= SmallModel && p.Len() < largeModel
-}
+// NeedsRevision reports whether the model's values can change which tensors are exact. A tensor
+// that starts as zeros, or as random numbers, shows its scales only once it is trained.
+func (p *Plan) NeedsRevision() bool { return p.own && p.Len() >= SmallModel }
 
 // Revised returns the plan for a round that starts from the given tensors. That is p itself if the
 // same tensors are exact. A model that is not compressible never becomes so again.
@@ -69,13 +73,14 @@ func (p *Plan) Revised(tensors []Tensor) *Plan {
 		return p
 	}
 	now := NewPlan(tensors, p.vectors, true)
-	if now.compressible && slices.Equal(now.tiles, p.tiles) {
+	compressible := p.compressible && now.compressible
+	if compressible == p.compressible && slices.Equal(now.tiles, p.tiles) {
 		return p
 	}
 	revised := *p
 	revised.tiles = now.tiles
-	revised.compressible = now.compressible
-	revised.rotates = p.rotates && now.compressible
+	revised.compressible = compressible
+	revised.rotates = p.rotates && compressible
 	return &revised
 }
 
@@ -99,23 +104,28 @@ func (t Tensor) len() int {
 	return n
 }
 
+func (t Tensor) isVector() bool { return t.len() <= 1 || slices.Contains(t.Shape, t.len()) }
+
 // isEven reports whether a tensor's values show that its rows and columns have like scales. A
 // constant tensor shows nothing. Rows and columns of zeros, such as padding, do not count.
 func (t Tensor) isEven() bool {
 	if t.Values == nil { // the tensor only serves an estimate
 		return true
 	}
-	if slices.Min(t.Values) == slices.Max(t.Values) {
+	if !slices.ContainsFunc(t.Values, func(x float32) bool { return x != t.Values[0] }) {
 		return false
 	}
-	rows := make([]float64, t.Shape[0])
-	columns := make([]float64, len(t.Values)/len(rows))
-	if len(rows) == 1 || len(columns) == 1 {
+	if t.isVector() {
 		return true
 	}
+	// Leading dimensions of length 1, as in a table of position embeddings, make no rows.
+	first := slices.IndexFunc(t.Shape, func(length int) bool { return length > 1 })
+	rows := make([]float64, t.Shape[first])
+	columns := make([]float64, len(t.Values)/len(rows))
 	for i := range rows {
-		for k, x := range t.Values[i*len(columns):][:len(columns)] {
-			rows[i] += square(float64(x))
+		row := t.Values[i*len(columns):][:len(columns)]
+		rows[i] = square(RMS(row))
+		for k, x := range row {
 			columns[k] += square(float64(x))
 		}
 	}

@@ -89,7 +89,7 @@ func TestShapesChooseTheExactTensors(t *testing.T) {
 	}
 }
 
-func TestShallowModelsOfUnknownScalesAreExact(t *testing.T) {
+func TestTensorsOfUnknownScalesAreExact(t *testing.T) {
 	zeros := Tensor{Shape: []int{40, 4000}, Values: make([]float32, 160_000)}
 	unscaled := even(40, 4000)
 	padded := even(4000, 40)
@@ -106,7 +106,10 @@ func TestShallowModelsOfUnknownScalesAreExact(t *testing.T) {
 		"embeddings":              {[]Tensor{padded, even(40, 10)}, false},
 		"a flattened network":     {[]Tensor{even(200_000)}, false},
 		"an adapter":              {[]Tensor{zeros, even(40, 4000), zeros, even(40, 4000)}, true},
-		"a large adapter":         {slices.Repeat([]Tensor{zeros, even(40, 4000)}, 4), false},
+		"a large adapter":         {slices.Repeat([]Tensor{zeros, even(40, 4000)}, 4), true},
+		"a large input layer":     {[]Tensor{unscaled, even(1000, 1000)}, true},
+		"a batch of one matrix":   {[]Tensor{{Shape: []int{1, 40, 4000}, Values: unscaled.Values}}, true},
+		"a large, flat start":     {[]Tensor{{Shape: []int{1e6}, Values: make([]float32, 1e6)}}, false},
 	} {
 		if got := NewPlan(c.tensors, 1, true).Tile(0).Exact; got != c.want {
 			t.Errorf("%s: exact is %v", name, got)

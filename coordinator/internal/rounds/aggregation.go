@@ -173,9 +173,9 @@ type roundUpdates struct {
 	// steps holds the quantisation step sizes for the next round. They are derived from a masked
 	// round's sums if the job uses the adaptive codec.
 	steps []int32
-	// sizes holds the sizes of a masked round's tiles, and nextTiles the plan that follows from them.
+	// sizes holds the sizes of a masked round's tiles, and nextTiles the next round's plan.
 	sizes     tiles.Sizes
-	nextTiles []byte
+	nextTiles state.Digest
 	// underflowPPM is the fraction of the summed update's values that were rounded to zero because
 	// the quantisation grid was too coarse. It is in parts per million.
 	underflowPPM uint32

@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -54,7 +55,7 @@ func (rs *Rounds) storeResult(
 		return rs.storeStatistics(ctx, p, j.Model, all.total())
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		if m, err = rs.storeNextModel(ctx, j, p, r, all); err == nil {
-			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
+			m.shadow, err = rs.storeShadow(ctx, p, r, m.model, cmp.Or(all.nextTiles, r.Tiles))
 		}
 		// A large model would add to the next round's peak, and reading it again takes little time.
 		if !blobs.MayShare(len(rs.modelFiles.get(job, m.model))) {
@@ -125,7 +126,7 @@ func (rs *Rounds) storeNextModel(
 	if r.Masks == nil && r.Tiles.IsZero() {
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
-	if all.nextTiles, err = rs.storeNextSteps(ctx, p, r, all.sizes); err != nil {
+	if all.nextTiles, err = rs.storeNextPlan(ctx, p, r, all.sizes, global); err != nil {
 		return m, err
 	}
 	if m.model, err = rs.storeAndKeep(ctx, p, global); err != nil || len(kept) == 0 {

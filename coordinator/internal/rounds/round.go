@@ -111,8 +111,10 @@ func (rs *Rounds) close(
 		return err
 	}
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: all.digest[:], Term: r.Term, Review: review,
-		Counted: state.Bitmap(all.counted), Steps: all.steps, Tiles: all.nextTiles,
-		ErasedPpm: all.underflowPPM}
+		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.underflowPPM}
+	if !all.nextTiles.IsZero() {
+		cmd.Tiles = all.nextTiles[:]
+	}
 	if cmd.Estimates, err = rs.estimates(ctx, j, r, all); err != nil {
 		return err
 	}

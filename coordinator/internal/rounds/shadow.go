@@ -17,9 +17,10 @@ import (
 //
 // `made` is the digest of the new federated model. storeShadow moves the round's starting model
 // towards that model, and stores both the result and the difference. It returns nil if the next
-// round trains from the exact model instead.
+// round trains from the exact model instead. The difference follows that round's tile plan, so that
+// a tensor which has just become exact reaches the nodes unrounded.
 func (rs *Rounds) storeShadow(
-	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
+	ctx context.Context, p *ParsedJob, r *state.Round, made, nextTiles state.Digest,
 ) (*choirv1.Shadow, error) {
 	if shadow.IsAppendOnly(p.Algorithm) {
 		return rs.storeEdits(ctx, p, r, made)
@@ -27,7 +28,7 @@ func (rs *Rounds) storeShadow(
 	if !shadow.HasDiff(p.Algorithm, r.Number) {
 		return nil, nil
 	}
-	plan, _, err := rs.tilePlan(p, r.Tiles)
+	plan, _, err := rs.tilePlan(p, nextTiles)
 	if err != nil || plan != nil && !plan.IsCompressible() {
 		return nil, err
 	}

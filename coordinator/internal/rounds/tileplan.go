@@ -33,7 +33,8 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	// A lost plan is made again. The round then has wide lanes.
 	plan, body, err := rs.tilePlan(p, j.Tiles)
 	isLost := err != nil || plan == nil || p.CheckPlan(plan, open.Key.Round) != nil
-	if isLost || plan.NeedsRevision() {
+	// Within a run, each round leaves the next one's plan. A new run may start from another model.
+	if isLost || !j.Unevaluated && plan.NeedsRevision() {
 		m, err := rs.modelToPlan(ctx, p, state.Digest(open.Model))
 		if err != nil {
 			return err
@@ -134,22 +135,25 @@ func (rs *Rounds) EncodedTiles(j *state.Job, r *state.Round) ([]byte, error) {
 	return body, err
 }
 
-// storeNextSteps stores the plan for the round after a masked round with tiles. It returns nil for
-// other rounds.
-func (rs *Rounds) storeNextSteps(
-	ctx context.Context, p *ParsedJob, r *state.Round, sizes tiles.Sizes,
-) ([]byte, error) {
-	if sizes == nil {
-		return nil, nil
+// storeNextPlan stores the plan for the round after one with tiles, which has produced the model
+// `next`. sizes is nil unless that round was masked. The result is zero if the round has no tiles, or
+// if it is not masked and its plan stays.
+func (rs *Rounds) storeNextPlan(
+	ctx context.Context, p *ParsedJob, r *state.Round, sizes tiles.Sizes, next *model.Model,
+) (state.Digest, error) {
+	used, _, err := rs.tilePlan(p, r.Tiles)
+	if used == nil {
+		return state.Digest{}, err
 	}
-	plan, _, err := rs.tilePlan(p, r.Tiles)
-	if err != nil {
-		return nil, err
+	plan := p.RevisedPlan(used, next.External, next.Params)
+	if sizes != nil {
+		plan = p.NextPlan(plan, sizes)
 	}
-	next := p.NextPlan(plan, sizes)
-	if blob.ID(next.Encode()) == r.Tiles {
-		return r.Tiles[:], nil
+	switch {
+	case plan == used:
+		return state.Digest{}, nil
+	case blob.ID(plan.Encode()) == r.Tiles:
+		return r.Tiles, nil
 	}
-	id, err := rs.storeTilePlan(ctx, p, next)
-	return id[:], err
+	return rs.storeTilePlan(ctx, p, plan)
 }

@@ -16597,7 +16597,7 @@ type CloseRound struct {
 	Estimates []*Estimate `protobuf:"bytes,260,rep,name=estimates,proto3" json:"estimates,omitempty"`
 	// Set in a training round that opened under protocol 8 or later, if the job compares its rounds.
 	Decision *TrainingDecision `protobuf:"bytes,280,opt,name=decision,proto3" json:"decision,omitempty"`
-	// After a masked round with tiles: the blob id of a tile plan with the next round's steps.
+	// The blob id of the next round's tile plan. An unmasked round omits it if the plan stays.
 	Tiles         []byte `protobuf:"bytes,281,opt,name=tiles,proto3" json:"tiles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
