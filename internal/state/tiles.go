@@ -42,7 +42,7 @@ func (j *Job) closeTiles(r *Round, c *choirv1.CloseRound) error {
 	case !next.IsZero() && r.Tiles.IsZero():
 		return fmt.Errorf("%w: only a round with tiles can set the next round's", ErrFormat)
 	case r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !j.Tiles.IsZero():
-		j.Tiles = cmp.Or(next, j.Tiles)
+		j.Tiles = cmp.Or(next, r.Tiles) // after a round on one grid, the old plan is out of date
 		j.Widens = next.IsZero() || r.Masks == nil || r.Masks.failed()
 		j.Wraps = 0
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/kernel"
 )
 
 // The values of a user's own model may have any scale, and some must keep their sign. Rounding
@@ -23,6 +24,9 @@ const (
 	shallowTensors = 2
 	// maxSpread is the greatest ratio between the scales of two rows or columns of an even tensor.
 	maxSpread = 64
+	// maxUneven limits the values in uneven tensors that are exact. Masked, each takes 13 bytes in an
+	// update and 24 in a sum, so more could exceed a coordinator's limits.
+	maxUneven = 1 << 23
 )
 
 // exactTensors reports for each tensor of a user's own model whether it is never rounded, and
@@ -33,7 +37,7 @@ const (
 //
 // A matrix must also be even. Otherwise its small rows or columns may multiply large features, and
 // the noise that suits the others would ruin them. A pretrained network's dead units look the same,
-// and cannot be told apart.
+// and cannot be told apart. If such matrices are too large to be exact, nothing is compressed.
 func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
 	exact = make([]bool, len(tensors))
 	var size, large, matrices int
@@ -52,12 +56,17 @@ func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
 	}
 	compressible = matrices != 1
 	shallow := size < largeModel && large <= shallowTensors
+	room := maxUneven
 	for i, t := range tensors {
 		isFlattened := t.isVector() && size >= largeModel
-		if !exact[i] && !isFlattened && !t.isEven() {
-			exact[i] = true
-			compressible = compressible && !shallow
+		if exact[i] || isFlattened || t.isEven() {
+			continue
 		}
+		exact[i] = t.len() <= room
+		if exact[i] {
+			room -= t.len()
+		}
+		compressible = compressible && exact[i] && !shallow
 	}
 	return exact, compressible
 }
@@ -67,13 +76,14 @@ func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
 func (p *Plan) NeedsRevision() bool { return p.own && p.Len() >= SmallModel }
 
 // Revised returns the plan for a round that starts from the given tensors. That is p itself if the
-// same tensors are exact. A model that is not compressible never becomes so again.
+// same tensors are exact. A model below largeModel values that is not compressible never becomes
+// so, because it may be linear.
 func (p *Plan) Revised(tensors []Tensor) *Plan {
 	if !p.NeedsRevision() {
 		return p
 	}
 	now := NewPlan(tensors, p.vectors, true)
-	compressible := p.compressible && now.compressible
+	compressible := now.compressible && (p.compressible || p.Len() >= largeModel)
 	if compressible == p.compressible && slices.Equal(now.tiles, p.tiles) {
 		return p
 	}
@@ -120,22 +130,21 @@ func (t Tensor) isEven() bool {
 	}
 	// Leading dimensions of length 1, as in a table of position embeddings, make no rows.
 	first := slices.IndexFunc(t.Shape, func(length int) bool { return length > 1 })
-	rows := make([]float64, t.Shape[first])
-	columns := make([]float64, len(t.Values)/len(rows))
+	rows := make([]float32, t.Shape[first])
+	columns := make([]float32, len(t.Values)/len(rows))
+	squares := make([]float32, len(columns))
 	for i := range rows {
 		row := t.Values[i*len(columns):][:len(columns)]
-		rows[i] = square(RMS(row))
-		for k, x := range row {
-			columns[k] += square(float64(x))
-		}
+		kernel.Multiply(squares, row, row)
+		kernel.Add(columns, columns, squares)
+		rows[i] = float32(square(RMS(row)))
 	}
-	// A line of a few values can be tiny by chance.
-	const minLine = 8
-	return (len(columns) < minLine || areAlike(rows)) && (len(rows) < minLine || areAlike(columns))
+	// A line of a few values can be tiny by chance, which only costs bytes.
+	return areAlike(rows) && areAlike(columns)
 }
 
-func areAlike(squares []float64) bool {
-	smallest := math.Inf(1)
+func areAlike(squares []float32) bool {
+	smallest := float32(math.Inf(1))
 	for _, x := range squares {
 		if x > 0 {
 			smallest = min(smallest, x)

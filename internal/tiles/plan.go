@@ -129,22 +129,19 @@ func (p *Plan) Describes(tensors []Tensor) bool {
 		func(a, b Tile) bool { return a.To == b.To && a.number == b.number })
 }
 
-// TilesOfFile returns the tiles of a model file whose trained tensors have the given lengths. A file
-// may order its tensors otherwise than the plan. A tensor is then exact if one of its length is.
-func (p *Plan) TilesOfFile(lengths []int) []Tile {
-	var own []int
-	exact := map[int]bool{}
-	for _, t := range p.tensors() {
-		length := t[len(t)-1].To - t[0].From
-		own = append(own, length)
-		exact[length] = exact[length] || t[0].Exact
-	}
-	if slices.Equal(own, lengths) {
-		return p.tiles
-	}
+// FileTensor is a trained tensor in a model file.
+type FileTensor struct {
+	Len   int
+	Start int // index of its first value in a vector of the plan
+}
+
+// TilesOfFile returns the tiles of a model file, which may order its tensors otherwise than the plan.
+func (p *Plan) TilesOfFile(tensors []FileTensor) []Tile {
 	var file Plan
-	for _, length := range lengths {
-		file.addTensor(length, exact[length] || p.own && length < smallTensor, Float32)
+	for _, t := range tensors {
+		i, found := slices.BinarySearchFunc(p.tiles, t.Start,
+			func(t Tile, start int) int { return t.From - start })
+		file.addTensor(t.Len, found && p.tiles[i].Exact, Float32)
 	}
 	return file.tiles
 }

@@ -97,10 +97,15 @@ func TestTensorsOfUnknownScalesAreExact(t *testing.T) {
 		unscaled.Values[4000*row+7] *= 1e-4
 		padded.Values[row] = 0
 	}
+	fewClasses := even(4, 300_000)
+	for row := range 4 {
+		fewClasses.Values[300_000*row] *= 1e-6
+	}
 	for name, c := range map[string]struct {
 		tensors []Tensor
 		want    bool
 	}{
+		"a head with few classes": {[]Tensor{fewClasses, even(64, 64)}, true},
 		"a linear model of zeros": {[]Tensor{zeros, even(40)}, true},
 		"centroids":               {[]Tensor{unscaled}, true},
 		"embeddings":              {[]Tensor{padded, even(40, 10)}, false},
@@ -138,6 +143,27 @@ func TestTrainedValuesReviseTheExactTensors(t *testing.T) {
 	shallow := NewPlan([]Tensor{zeros, even(64, 64)}, 1, true)
 	if shallow.Revised([]Tensor{even(400, 400), even(64, 64)}).IsCompressible() {
 		t.Error("a shallow model that started as zeros is compressed")
+	}
+}
+
+func TestAHugeUnevenMatrixTurnsCompressionOffInstead(t *testing.T) {
+	huge := Tensor{Shape: []int{4096, 4096}, Values: make([]float32, 1<<24)}
+	zeros := Tensor{Shape: []int{64, 64}, Values: make([]float32, 1<<12)}
+	p := NewPlan([]Tensor{huge, zeros}, 1, true)
+	if p.IsCompressible() || p.Rounded() != 1<<24 {
+		t.Errorf("compressible is %v, and %d values are rounded", p.IsCompressible(), p.Rounded())
+	}
+	huge.Values[0] = 1
+	if !p.Revised([]Tensor{huge, zeros}).IsCompressible() {
+		t.Error("the matrix has become even, but the model is not compressed")
+	}
+}
+
+func BenchmarkRevisedPlan(b *testing.B) {
+	tensors := slices.Repeat([]Tensor{even(2500, 2500)}, 4)
+	p := NewPlan(tensors, 1, true)
+	for b.Loop() {
+		p.Revised(tensors)
 	}
 }
 

@@ -30,21 +30,15 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	if err != nil || !p.Tiles(open.Key.Round) {
 		return nil // the round reports a job that cannot be parsed
 	}
-	// A lost plan is made again. The round then has wide lanes.
+	// Each round leaves the next one's plan. A lost one is made again, and then has wide lanes.
 	plan, body, err := rs.tilePlan(p, j.Tiles)
-	isLost := err != nil || plan == nil || p.CheckPlan(plan, open.Key.Round) != nil
-	// Within a run, each round leaves the next one's plan. A new run may start from another model.
-	if isLost || !j.Unevaluated && plan.NeedsRevision() {
+	if err != nil || plan == nil || p.CheckPlan(plan, open.Key.Round) != nil {
 		m, err := rs.modelToPlan(ctx, p, state.Digest(open.Model))
 		if err != nil {
 			return err
 		}
-		if isLost {
-			body = nil
-			plan = p.NewPlan(m.External, m.Params)
-		} else {
-			plan = p.RevisedPlan(plan, m.External, m.Params)
-		}
+		body = nil
+		plan = p.NewPlan(m.External, m.Params)
 	}
 	if body == nil || j.NeedsWideTiles() {
 		plan = p.Widened(plan, int(j.Wraps))

@@ -64,7 +64,8 @@ func Advance(
 		return nil, false
 	}
 	if plan != nil {
-		return advanceTiles(file[from:to], exact[from:to], tensorLengths(exact, to-from), plan)
+		tensors := trainedTensors(exact, to-from, network)
+		return advanceTiles(file[from:to], exact[from:to], tensors, plan)
 	}
 	var running []model.Range
 	if family.Part(network.Family()).Has(capability.Trainer) {

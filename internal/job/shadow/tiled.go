@@ -1,6 +1,7 @@
 package shadow
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -11,9 +12,12 @@ import (
 	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/kernel"
 	"choir.example/internal/platform/parallel"
 	"choir.example/internal/tiles"
+	"choir.example/model"
 )
 
 // versionTiles is the first byte of a difference in which each tile has its own step. The step 0
@@ -37,13 +41,13 @@ type tileScratch struct {
 var tileScratches parallel.Pool[tileScratch]
 
 // advanceTiles implements Advance for the trained parameters of a round with tiles. It copies exact
-// tiles, and rounds each other tile's residual with a step of its own.
+// tiles that have changed, and rounds each other tile's residual with a step of its own.
 //
 // ok is false if the model is not compressible. Nodes then download the model itself.
 func advanceTiles(
-	file, exact []byte, lengths []int, plan *tiles.Plan,
+	file, exact []byte, tensors []tiles.FileTensor, plan *tiles.Plan,
 ) (difference []byte, ok bool) {
-	all := plan.TilesOfFile(lengths)
+	all := plan.TilesOfFile(tensors)
 	if !plan.IsCompressible() || len(all) == 0 || 4*all[len(all)-1].To != len(file) {
 		return nil, false
 	}
@@ -59,7 +63,7 @@ func advanceTiles(
 		copy(raw.Bytes(residual), next)
 		kernel.Axpy(residual, -1, raw.Floats(old))
 		step := float32(max(ratio*tiles.RMS(residual), minTileStep))
-		if t.Exact || !(step <= maxMagnitude) {
+		if t.Exact && !bytes.Equal(old, next) || !(step <= maxMagnitude) {
 			chunks[i] = append(make([]byte, 4, 4+len(next)), next...)
 			copy(old, next)
 			return nil
@@ -80,23 +84,39 @@ func advanceTiles(
 	return w.Buf, err == nil
 }
 
-// tensorLengths returns the number of values in each tensor that lies within the first `trained`
-// bytes of a model file's data, in the file's order. It omits empty tensors.
-func tensorLengths(file []byte, trained int) (lengths []int) {
+// trainedTensors returns the tensors that lie within the first `trained` bytes of a model file's
+// data, in the file's order. It omits empty tensors.
+func trainedTensors(file []byte, trained int, network *model.Network) (all []tiles.FileTensor) {
 	f, err := safetensors.Read(file)
 	if err != nil {
 		return nil
 	}
+	// A network's file orders its tensors by name. A trainer's has the order of its updates.
+	starts := map[string]int{}
+	if !family.Part(network.Family()).Has(capability.Trainer) {
+		start := 0
+		for _, t := range network.Tensors() {
+			if !t.Frozen {
+				starts[t.Name] = start
+				start += t.Len()
+			}
+		}
+	}
 	// Each body is a view of the file, so an earlier one has the greater capacity.
 	slices.SortFunc(f.Tensors,
 		func(a, b safetensors.Tensor) int { return cmp.Compare(cap(b.Body), cap(a.Body)) })
+	at := 0
 	for _, t := range f.Tensors {
-		trained -= len(t.Body)
-		if trained >= 0 && len(t.Body) > 0 {
-			lengths = append(lengths, len(t.Body)/4)
+		start, isNamed := starts[t.Name]
+		if !isNamed {
+			start = at / 4
+		}
+		at += len(t.Body)
+		if at <= trained && len(t.Body) > 0 {
+			all = append(all, tiles.FileTensor{Len: len(t.Body) / 4, Start: start})
 		}
 	}
-	return lengths
+	return all
 }
 
 // minTileStep keeps a step a normal float32.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/kernel"
 	"choir.example/internal/tiles"
 	"choir.example/model"
 )
@@ -75,5 +76,39 @@ func TestATinyModelFollows(t *testing.T) {
 		if math.Abs(float64(x-m.Params[i])) > 0.1 {
 			t.Errorf("parameter %d is %v; expected about %v", i, x, m.Params[i])
 		}
+	}
+}
+
+// The file has layer 10 before layer 2, and all of its matrices have the same length.
+func TestOnlyTheUnevenMatrixIsCopied(t *testing.T) {
+	network := must(model.MLP(128, slices.Repeat([]int{128}, 11)...).Compile())
+	m := &model.Model{Network: network, Params: network.Initial(1)}
+	file := must(m.Encode())
+	rng := rand.New(rand.NewPCG(5, 6))
+	for k := range m.Params {
+		m.Params[k] = float32(rng.NormFloat64())
+	}
+	var tensors []tiles.Tensor
+	for _, t := range network.Tensors() {
+		values := m.Params[t.Offset:][:t.Len()]
+		if t.Name == "layers.2.weight" {
+			kernel.Scale(values[:128], 1e-6)
+		}
+		tensors = append(tensors, tiles.Tensor{Shape: t.Shape, Values: values})
+	}
+	plan := tiles.NewPlan(tensors, 1, true)
+	before := slices.Clone(file)
+	if _, ok := Advance(file, must(m.Encode()), network, plan); !ok {
+		t.Fatal("there is no difference")
+	}
+	followed := must(model.DecodeAny(file)).Params
+	for i, tensor := range network.Tensors() {
+		copied := slices.Equal(tensors[i].Values, followed[tensor.Offset:][:tensor.Len()])
+		if tensor.Len() == 128*128 && copied != (tensor.Name == "layers.2.weight") {
+			t.Errorf("%s: copied is %v", tensor.Name, copied)
+		}
+	}
+	if difference, _ := Advance(slices.Clone(before), before, network, plan); len(difference) > 2000 {
+		t.Errorf("an unchanged model takes %d bytes", len(difference))
 	}
 }
