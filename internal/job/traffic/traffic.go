@@ -4,6 +4,7 @@ package traffic
 import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
+	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -40,6 +41,28 @@ func Of(j jobspec.Job) Cost {
 		c.Up, c.UpperBound = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).TypicalBytes(), false
 	}
 	c.First, c.Down, c.Up = c.First+envelopeBytes, c.Down+envelopeBytes, c.Up+envelopeBytes
+	return c
+}
+
+// OfModel is like Of for a trainer's model that is as compressible as m. Training can change that.
+func OfModel(j jobspec.Job, m *model.Model) Cost {
+	c := Of(j)
+	if !j.Tiles(2) || j.IsExact() {
+		return c
+	}
+	plan := j.NewPlan(m.External, m.Params)
+	exact := int64(plan.Len() - plan.Rounded())
+	if j.Adaptive && !plan.IsCompressible() {
+		exact = int64(plan.Len()) // 22 bits take about as much
+	}
+	if j.Adaptive {
+		c.Down += 4*exact - int64(shadow.Budget(int(exact)))
+		c.Up += 3 * exact * int64(plan.Vectors())
+	}
+	if j.Masks().On {
+		j.Algorithm = j.InLaterRound(plan)
+		c.Up = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).TypicalBytes() + envelopeBytes
+	}
 	return c
 }
 

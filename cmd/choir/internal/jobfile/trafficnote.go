@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/traffic"
 	"choir.example/internal/present/format"
+	"choir.example/model"
 )
 
 // TrafficNote returns an estimate of each node's network traffic per training round. The note
@@ -26,6 +27,13 @@ func (s *Submission) TrafficNote() string {
 	}
 	if c.First > c.Down {
 		note += fmt.Sprintf(", after an initial download of %s", format.Bytes(c.First))
+	}
+	if m, err := model.DecodeAny(s.Model); err == nil && m.External != nil {
+		if own := traffic.OfModel(j, m); 4*(own.Down+own.Up) > 5*(c.Down+c.Up) {
+			note += fmt.Sprintf("; but choir does not compress a model's only matrix, or a constant or "+
+				"uneven one, so it is %s and %s while this model has such",
+				format.Bytes(own.Down), format.Bytes(own.Up))
+		}
 	}
 	if coded, ok := s.withCodec(); ok && traffic.BenefitsFromCodec(j) {
 		c = traffic.Of(coded)
