@@ -49,8 +49,8 @@ func HasDiff(a *fedavg.Algorithm, round uint64) bool {
 
 // Advance moves the nodes' approximate model (the shadow) towards the exact model, and returns the
 // difference that it applied. `file` is the shadow's model file and is modified in place. `plan`
-// holds the next round's tiles. Without tiles, all parameters share one step. Running statistics, such
-// as those of BatchNorm, are then copied exactly, because rounding could make a variance negative.
+// holds the next round's tiles. Without tiles, all parameters share one step. Running statistics,
+// such as BatchNorm's, are then copied exactly, because rounding could make a variance negative.
 //
 // ok is false, and nothing is modified, if the two files differ in anything other than their
 // trained parameters, or if a parameter's magnitude exceeds 2^100.
