@@ -62,7 +62,7 @@ choir.serve({**{name: [0.] * 70_000 for name in "abc"}, "small": [1.] * 4})`)
 
 // The CPU takes the place of a GPU. The third node's steps are too fine for an exact sum in
 // float64, and the fourth node's lie below the protocol's range. The last node's values are ties.
-// The model is large, because a smaller one's constant tensors would be exact.
+// Two of the matrices have a value besides their zeros, because constant ones are exact.
 func TestSumOnTheDeviceEqualsEncodedUpdates(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -74,6 +74,7 @@ choir._has_room = lambda device, size: True
 net = torch.nn.Module()
 net.register_buffer("conv", torch.zeros(520, 40, 7, 7).to(memory_format=torch.channels_last))
 net.register_buffer("brain", torch.zeros(90, 100, dtype=torch.bfloat16))
+net.conv[-1, -1, -1, -1] = net.brain[-1, -1] = 1
 for name, shape in {"frozen": (64, 64), "small": (9,), "own": (2,)}.items():
     net.register_buffer(name, torch.ones(shape))
 summed, train_and_store = [], choir._REQUESTS["train"]
