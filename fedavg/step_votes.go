@@ -48,7 +48,7 @@ const (
 const noisedBits = 7
 
 // largeModelParams is the number of parameters at which a model counts as large. For large models,
-// the adaptive codec uses its coarsest quantisation step (stepToRMS). Smaller models use a
+// the adaptive codec uses its coarsest quantisation step. Smaller models use a
 // proportionally finer step, because their updates are small anyway. A model of half the size needs
 // one more bit per parameter, but its update is still smaller in total.
 const largeModelParams = 1 << 16

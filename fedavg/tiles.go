@@ -37,13 +37,18 @@ func (a *Algorithm) NewPlan(external *model.External, params []float32) *tiles.P
 	return tiles.NewPlan(a.tensors(external, params), 1+a.Strategy.Needs().Vectors, a.ownModel)
 }
 
-// RevisedPlan returns the plan p for a round that starts from the given parameters; see
-// tiles.Plan.Revised.
-func (a *Algorithm) RevisedPlan(p *tiles.Plan, external *model.External, params []float32) *tiles.Plan {
-	if !p.NeedsRevision() {
-		return p
+// PlanAfter returns the plan for the round after one with the plan p, which has produced the given
+// parameters. sizes is nil unless that round was masked. The result is p itself if nothing changes.
+func (a *Algorithm) PlanAfter(
+	p *tiles.Plan, sizes tiles.Sizes, external *model.External, params []float32,
+) *tiles.Plan {
+	if p.NeedsRevision() {
+		p = p.Revised(a.tensors(external, params))
 	}
-	return p.Revised(a.tensors(external, params))
+	if sizes != nil {
+		p = a.NextPlan(p, sizes)
+	}
+	return p
 }
 
 func (a *Algorithm) tensors(external *model.External, params []float32) (tensors []tiles.Tensor) {

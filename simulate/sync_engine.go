@@ -151,10 +151,7 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	e.tiles = m.tiles
 	e.wraps = 0
 	if e.tiles != nil {
-		e.tiles = t.algorithm.RevisedPlan(e.tiles, t.external(), e.global)
-	}
-	if m.sizes != nil {
-		e.tiles = t.algorithm.NextPlan(e.tiles, m.sizes)
+		e.tiles = t.algorithm.PlanAfter(e.tiles, m.sizes, t.external(), e.global)
 	}
 	return len(plan.counted()), e.updateShadow(number, file, e.tiles)
 }

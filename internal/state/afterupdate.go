@@ -58,7 +58,6 @@ func (j *Job) hadOtherSchema(version uint64) bool {
 // leaveSpec discards the state that is valid only under the job's previous specification.
 func (j *Job) leaveSpec(was, spec *choirv1.JobSpec, served Release) {
 	j.Voids, j.Unevaluated, j.Steps = 0, false, nil
-	j.Tiles = Digest{}
 	j.restartFrom(j.Model)
 	if old := schemaDigest(was); old != schemaDigest(spec) {
 		// The last evaluation round counted rows under the old schema, so its results no longer

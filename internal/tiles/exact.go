@@ -1,6 +1,7 @@
 package tiles
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -19,7 +20,7 @@ const (
 	// SmallModel is the number of values below which a model is exact as a whole.
 	SmallModel = 1 << 17
 	// A model below largeModel values with at most shallowTensors large tensors may be linear, or a
-	// set of centroids. So may a vector of zeros in it.
+	// set of centroids.
 	largeModel     = 1_000_000
 	shallowTensors = 2
 	// maxSpread is the greatest ratio between the scales of two rows or columns of an even tensor.
@@ -29,8 +30,19 @@ const (
 	maxUneven = 1 << 23
 )
 
-// exactTensors reports for each tensor of a user's own model whether it is never rounded, and
-// whether the other tensors may be compressed.
+// precision says how a tensor's values travel.
+type precision uint8
+
+const (
+	rounded precision = iota
+	exact
+	// fine is for a constant or uneven tensor that is too large to be exact. With masks, it is
+	// rounded about as finely as without them; see PackedBits.
+	fine
+)
+
+// precisionsOf returns the precision of each tensor of a user's own model, and whether the rounded
+// tensors may be compressed.
 //
 // A network has at least two matrices. A model with only one is linear or a set of centroids, for
 // which an update is the answer itself, not a small step. Noise would stay in the result.
@@ -38,13 +50,13 @@ const (
 // A matrix must also be even. Otherwise its small rows or columns may multiply large features, and
 // the noise that suits the others would ruin them. A pretrained network's dead units look the same,
 // and cannot be told apart. If such matrices are too large to be exact, nothing is compressed.
-func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
-	exact = make([]bool, len(tensors))
+func precisionsOf(tensors []Tensor) (all []precision, compressible bool) {
+	all = slices.Repeat([]precision{exact}, len(tensors))
 	var size, large, matrices int
 	for i, t := range tensors {
-		exact[i] = t.len() < smallTensor || t.isVector() && t.len() < smallVector
 		size += t.len()
-		if !exact[i] {
+		if t.len() >= smallVector || t.len() >= smallTensor && !t.isVector() {
+			all[i] = rounded
 			large++
 		}
 		if !t.isVector() {
@@ -52,23 +64,34 @@ func exactTensors(tensors []Tensor) (exact []bool, compressible bool) {
 		}
 	}
 	if size < SmallModel {
-		return slices.Repeat([]bool{true}, len(tensors)), false
+		return slices.Repeat([]precision{exact}, len(tensors)), false
 	}
 	compressible = matrices != 1
 	shallow := size < largeModel && large <= shallowTensors
-	room := maxUneven
+	uneven := map[int][]int{} // the indexes of uneven tensors, by their length
 	for i, t := range tensors {
-		isFlattened := t.isVector() && size >= largeModel
-		if exact[i] || isFlattened || t.isEven() {
-			continue
+		switch {
+		case all[i] == exact || !t.wasConstant && t.isEven():
+		case t.isVector() && size >= largeModel: // a flattened network does not start constant
+			all[i] = fine
+			compressible = false
+		default:
+			uneven[t.len()] = append(uneven[t.len()], i)
 		}
-		exact[i] = t.len() <= room
-		if exact[i] {
-			room -= t.len()
-		}
-		compressible = compressible && exact[i] && !shallow
 	}
-	return exact, compressible
+	// The shortest come first, and equal ones together, so that the tensors' order does not matter.
+	total := 0
+	for _, length := range slices.Sorted(maps.Keys(uneven)) {
+		total += length * len(uneven[length])
+		for _, i := range uneven[length] {
+			all[i] = exact
+			if total > maxUneven {
+				all[i] = fine
+			}
+		}
+		compressible = compressible && !shallow && total <= maxUneven
+	}
+	return all, compressible
 }
 
 // NeedsRevision reports whether the model's values can change which tensors are exact. A tensor
@@ -81,6 +104,13 @@ func (p *Plan) NeedsRevision() bool { return p.own && p.Len() >= SmallModel }
 func (p *Plan) Revised(tensors []Tensor) *Plan {
 	if !p.NeedsRevision() {
 		return p
+	}
+	// A vector's trained values cannot show its scales, so one that started constant stays fine.
+	tensors = slices.Clone(tensors)
+	tiles := p.tiles
+	for i, t := range tensors {
+		tensors[i].wasConstant = len(tiles) > 0 && tiles[0].fine && t.isVector()
+		tiles = tiles[min((t.len()+Size-1)/Size, len(tiles)):]
 	}
 	now := NewPlan(tensors, p.vectors, true)
 	compressible := now.compressible && (p.compressible || p.Len() >= largeModel)
@@ -139,7 +169,7 @@ func (t Tensor) isEven() bool {
 		kernel.Add(columns, columns, squares)
 		rows[i] = float32(square(RMS(row)))
 	}
-	// A line of a few values can be tiny by chance, which only costs bytes.
+	// A line of a few values can be tiny by chance. That errs towards precision.
 	return areAlike(rows) && areAlike(columns)
 }
 

@@ -126,6 +126,8 @@ func (p *Plan) wideLane(i int) (valueBits, exponent int) {
 	case p.Tile(i).Exact:
 		// The range is ±2^43. The first overflow most likely came from another tile.
 		return digitBits, exactExponent + wrapBits*max(p.wraps-1, 0)
+	case level != noLevel && p.Tile(i).fine:
+		return 34, size - 19
 	case level != noLevel && p.rotates: // a short tile; the range is some thousand times its level
 		return 18, size - 3
 	case level != noLevel && p.own && p.Len() < largeModel:

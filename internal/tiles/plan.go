@@ -50,20 +50,33 @@ const (
 type Tensor struct {
 	Shape []int
 	Type  NumberType
-	// Values holds the tensor of a user's own model as the round starts; see exactTensors.
+	// Values holds the tensor of a user's own model as the round starts; see precisionsOf.
 	Values []float32
+
+	wasConstant bool // see Plan.Revised
 }
 
 // Tile is a range of values within one tensor.
 type Tile struct {
 	From, To int
 	Exact    bool // the values are never rounded
+	fine     bool // see precision
 	tensor   int
 	number   NumberType
 }
 
 // Len returns the number of values in the tile.
 func (t Tile) Len() int { return t.To - t.From }
+
+func (t Tile) precision() precision {
+	switch {
+	case t.Exact:
+		return exact
+	case t.fine:
+		return fine
+	}
+	return rounded
+}
 
 // Plan divides the vectors of an update into tiles. For a masked round, it also determines their
 // steps. A Plan is immutable.
@@ -73,7 +86,7 @@ type Plan struct {
 	tiles        []Tile // of one vector
 	vectors      int
 	own          bool // the model is a user's own, not a built-in network
-	compressible bool // see exactTensors
+	compressible bool // see precisionsOf
 
 	rotates bool // masked tiles with a level are compressed
 	wraps   int  // number of overflows in the rounds directly before
@@ -88,19 +101,19 @@ type Plan struct {
 // shape of the tensors. own is false for a built-in network. Its inputs are standardised, so all
 // of its tensors may be rounded.
 func NewPlan(tensors []Tensor, vectors int, own bool) *Plan {
-	exact := make([]bool, len(tensors))
+	precisions := make([]precision, len(tensors))
 	p := &Plan{vectors: vectors, own: own, compressible: true}
 	if own {
-		exact, p.compressible = exactTensors(tensors)
+		precisions, p.compressible = precisionsOf(tensors)
 	}
 	for i, t := range tensors {
-		p.addTensor(t.len(), exact[i], t.Type)
+		p.addTensor(t.len(), precisions[i], t.Type)
 	}
 	return p
 }
 
-func (p *Plan) addTensor(length int, exact bool, number NumberType) {
-	t := Tile{Exact: exact, number: number}
+func (p *Plan) addTensor(length int, precision precision, number NumberType) {
+	t := Tile{Exact: precision == exact, fine: precision == fine, number: number}
 	if len(p.tiles) > 0 {
 		last := p.tiles[len(p.tiles)-1]
 		t.To = last.To
@@ -141,7 +154,11 @@ func (p *Plan) TilesOfFile(tensors []FileTensor) []Tile {
 	for _, t := range tensors {
 		i, found := slices.BinarySearchFunc(p.tiles, t.Start,
 			func(t Tile, start int) int { return t.From - start })
-		file.addTensor(t.Len, found && p.tiles[i].Exact, Float32)
+		precision := rounded
+		if found {
+			precision = p.tiles[i].precision()
+		}
+		file.addTensor(t.Len, precision, Float32)
 	}
 	return file.tiles
 }
@@ -194,7 +211,7 @@ func (p *Plan) Encode() []byte {
 	w.Uint(uint64(len(tensors)))
 	for _, t := range tensors {
 		w.Uint(uint64(t[len(t)-1].To - t[0].From))
-		w.Bool(t[0].Exact)
+		w.Uint(uint64(t[0].precision()))
 		w.Uint(uint64(t[0].number))
 	}
 	if p.levels == nil {
@@ -235,12 +252,13 @@ func DecodePlan(b []byte) (*Plan, error) {
 	}
 	for range tensors {
 		length := r.Uint()
-		exact := r.Bool()
+		kind := r.Uint()
 		number := r.Uint()
-		if length < 1 || length > uint64(math.MaxInt32-p.Len()) || number > uint64(BFloat16) {
+		if length < 1 || length > uint64(math.MaxInt32-p.Len()) || kind > uint64(fine) ||
+			number > uint64(BFloat16) {
 			return nil, errors.New("decode tile plan: a tensor is invalid")
 		}
-		p.addTensor(int(length), exact, NumberType(number))
+		p.addTensor(int(length), precision(kind), NumberType(number))
 	}
 	if r.More() {
 		copy(p.salt[:], r.Next(len(p.salt)))

@@ -114,7 +114,6 @@ func TestTensorsOfUnknownScalesAreExact(t *testing.T) {
 		"a large adapter":         {slices.Repeat([]Tensor{zeros, even(40, 4000)}, 4), true},
 		"a large input layer":     {[]Tensor{unscaled, even(1000, 1000)}, true},
 		"a batch of one matrix":   {[]Tensor{{Shape: []int{1, 40, 4000}, Values: unscaled.Values}}, true},
-		"a large, flat start":     {[]Tensor{{Shape: []int{1e6}, Values: make([]float32, 1e6)}}, false},
 	} {
 		if got := NewPlan(c.tensors, 1, true).Tile(0).Exact; got != c.want {
 			t.Errorf("%s: exact is %v", name, got)
@@ -153,9 +152,40 @@ func TestAHugeUnevenMatrixTurnsCompressionOffInstead(t *testing.T) {
 	if p.IsCompressible() || p.Rounded() != 1<<24 {
 		t.Errorf("compressible is %v, and %d values are rounded", p.IsCompressible(), p.Rounded())
 	}
+	// A column that is a millionth of the tile's level still spans a step.
+	decoded, err := DecodePlan(p.Next(slices.Repeat(Sizes{1}, p.Count()), true).Encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	group := Group{Unit: 1, Weights: []uint64{1, 1, 1}, Threshold: 3}
+	if step := decoded.Lanes(group).All[0].step; step > 1e-6 {
+		t.Errorf("the masked step is %v", step)
+	}
 	huge.Values[0] = 1
 	if !p.Revised([]Tensor{huge, zeros}).IsCompressible() {
 		t.Error("the matrix has become even, but the model is not compressed")
+	}
+}
+
+func TestTheOrderOfTensorsDoesNotDecideWhichAreExact(t *testing.T) {
+	almostAll := Tensor{Shape: []int{2047, 4096}, Values: make([]float32, 2047*4096)}
+	small := Tensor{Shape: []int{100, 100}, Values: make([]float32, 100*100)}
+	for _, tensors := range [][]Tensor{{almostAll, small}, {small, almostAll}} {
+		if p := NewPlan(tensors, 1, true); p.Rounded() != almostAll.len() {
+			t.Errorf("with %v first, %d values are rounded", tensors[0].Shape, p.Rounded())
+		}
+	}
+}
+
+func TestALongVectorThatStartsAsZerosIsNeverCompressed(t *testing.T) {
+	zeros := Tensor{Shape: []int{1 << 20}, Values: make([]float32, 1<<20)}
+	trained := []Tensor{even(3), even(1 << 20)}
+	if !NewPlan(trained, 1, true).IsCompressible() {
+		t.Error("a flattened network is not compressed")
+	}
+	p := NewPlan([]Tensor{even(3), zeros}, 1, true).Revised(trained).Revised(trained)
+	if p.IsCompressible() || !p.Tile(1).fine {
+		t.Errorf("compressible is %v, and the tile is %+v", p.IsCompressible(), p.Tile(1))
 	}
 }
 

@@ -139,10 +139,7 @@ func (rs *Rounds) storeNextPlan(
 	if used == nil {
 		return state.Digest{}, err
 	}
-	plan := p.RevisedPlan(used, next.External, next.Params)
-	if sizes != nil {
-		plan = p.NextPlan(plan, sizes)
-	}
+	plan := p.PlanAfter(used, sizes, next.External, next.Params)
 	switch {
 	case plan == used:
 		return state.Digest{}, nil

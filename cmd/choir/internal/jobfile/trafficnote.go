@@ -30,8 +30,8 @@ func (s *Submission) TrafficNote() string {
 	}
 	if m, err := model.DecodeAny(s.Model); err == nil && m.External != nil {
 		if own := traffic.OfModel(j, m); 4*(own.Down+own.Up) > 5*(c.Down+c.Up) {
-			note += fmt.Sprintf("; but choir does not compress a model's only matrix, or a constant or "+
-				"uneven one, so it is %s and %s while this model has such",
+			note += fmt.Sprintf("; but this model is not fully compressible, so a node may download %s "+
+				"and upload %s; see docs/explanation/compression.md#your-own-model",
 				format.Bytes(own.Down), format.Bytes(own.Up))
 		}
 	}

@@ -20,8 +20,8 @@ func TestTheTrafficNoteCountsExactMatrices(t *testing.T) {
 	}{
 		{"plain", even, ""},
 		{"masked", even, ""},
-		{"plain", make([]byte, len(even)), "4.22 MB and 3.25 MB"},
-		{"masked", make([]byte, len(even)), "4.22 MB and 14.8 MB"},
+		{"plain", make([]byte, len(even)), "download 4.22 MB and upload 3.25 MB"},
+		{"masked", make([]byte, len(even)), "download 4.22 MB and upload 14.8 MB"},
 	} {
 		file, err := safetensors.Encode("", []safetensors.Tensor{
 			{Name: "a", DType: "F32", Shape: []int{1000, 1000}, Body: c.first},
