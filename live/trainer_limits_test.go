@@ -16,7 +16,7 @@ import (
 )
 
 // idler is a trainer that learns nothing. It still moves a parameter, so that its updates take as
-// many bytes as real ones.
+// many bytes as real ones. Its vector is not constant, because that would turn compression off.
 func idler(parameters int) string {
 	return fmt.Sprintf(`
 import choir, sys
@@ -26,7 +26,7 @@ def train(model, rows, task):
 @choir.predictor
 def predict(model, x):
     return [row[0] for row in x]
-choir.serve({"w": [0] * %d} if "--save" in sys.argv else None)`, parameters)
+choir.serve({"w": [0, 1] * %d} if "--save" in sys.argv else None)`, parameters/2)
 }
 
 // BenchmarkCostOfTrainers measures the median round time for 10 nodes and a million parameters. It
