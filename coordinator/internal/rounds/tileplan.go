@@ -33,12 +33,17 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	// Each round leaves the next one's plan. A lost one is made again, and then has wide lanes.
 	plan, body, err := rs.tilePlan(p, j.Tiles)
 	if err != nil || plan == nil || p.CheckPlan(plan, open.Key.Round) != nil {
+		first := rs.initialPlan(ctx, p, open.Model)
 		m, err := rs.modelToPlan(ctx, p, state.Digest(open.Model))
 		if err != nil {
 			return err
 		}
 		body = nil
-		plan = p.NewPlan(m.External, m.Params)
+		if first == nil {
+			plan = p.NewPlan(m.External, m.Params)
+		} else {
+			plan = p.PlanAfter(first, nil, m.External, m.Params)
+		}
 	}
 	if body == nil || j.NeedsWideTiles() {
 		plan = p.Widened(plan, int(j.Wraps))
@@ -51,6 +56,21 @@ func (rs *Rounds) planTiles(ctx context.Context, open *choirv1.OpenRound) error 
 	}
 	open.Tiles = id[:]
 	return nil
+}
+
+// initialPlan returns the plan for the model file that the job was submitted with. It shows which
+// tensors started constant, as the trained model no longer does. The result is nil if the job has no
+// such file besides the current model.
+func (rs *Rounds) initialPlan(ctx context.Context, p *ParsedJob, current []byte) *tiles.Plan {
+	start := p.spec.StartModel
+	if !p.IsOwnModel() || p.IsExact() || len(start) == 0 || bytes.Equal(start, current) {
+		return nil
+	}
+	m, err := rs.LoadModel(ctx, state.Digest(start))
+	if err != nil || len(m.Params) != p.Network.Size() {
+		return nil
+	}
+	return p.NewPlan(m.External, m.Params)
 }
 
 // modelPatience is how long the leader tries to load a model for a tile plan. A new leader
